@@ -119,7 +119,7 @@ let tests: [(name: String, uses: [String])] = [
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
     ("ClientTests", ["Client", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
     ("BrokerTests", ["Partitions", "Loops", "Quorum", "Znodes", "Serving", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
-                     "Records", "Wire", "ZooKeeper", "Vocabulary"]),
+                     "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
     ("HostTests", ["Host", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Serving", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
