@@ -99,11 +99,14 @@ extension SimulatedDisk {
         peek { $0.names.tree(of: "").filter { $0.entry != .directory }.map(\.path).sorted() }
     }
 
+    /// The paths directly below a directory, sorted. Unlike `list` this is not counted and never fails.
+    package func paths(in directory: String) -> [String] { peek { $0.names.entries(of: directory).keys.sorted() } }
+
     /// A new disk is in its place. To be called while nothing runs on it.
     package func wipe() {
         peek { state in
             let (total, coldPercent, cold) = (state.total, state.coldPercent, state.cold)
-            state = State()
+            state = State(nextInode: state.nextInode)  // File identities are never reused.
             (state.total, state.coldPercent, state.cold) = (total, coldPercent, cold)
         }
     }
@@ -111,6 +114,8 @@ extension SimulatedDisk {
     /// A disk with the same files, all synced, and no faults.
     package func copy() -> SimulatedDisk {
         let other = SimulatedDisk(name: name)
+        let nextInode = peek { $0.nextInode }
+        other.peek { $0.nextInode = nextInode }  // The copies have new file identities.
         for path in paths { other.setBytes(bytes(of: path)!, of: path) }
         return other
     }

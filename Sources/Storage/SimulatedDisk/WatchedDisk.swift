@@ -33,6 +33,7 @@ package final class WatchedDisk<Watched: Disk>: Disk {
         try disk.remove(path)
     }
     package func exists(_ path: String) -> Bool { disk.exists(path) }
+    package func fileIdentity(_ path: String) -> UInt64? { disk.fileIdentity(path) }
     package func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
         tell(.open)
         return try disk.open(path, mode)
