@@ -51,6 +51,7 @@ package final class Cluster {
         let node = SimulatedNode(
             number: number, world: world, network: network,
             disks: (0..<disks).map { SimulatedDisk(name: "/broker\(number)/disk\($0)") }, boot: boot)
+        node.willGoDown = { [unowned self] in partitionChecker.look(at: nodes, world: world) }
         nodes.append(node)
         return node
     }
@@ -176,10 +177,30 @@ package final class Cluster {
 
     /// And so are partitions: their replicas, and what their leaders know.
     package func comparePartitions() {
-        partitionChecker.beginAnew()
-        partitionChecker.look(at: nodes, world: world)
+        verifyLogs()
         partitionChecker.checkLeaders(nodes, world: world)
     }
+
+    /// Reads all logs again: every in-sync replica has every committed batch.
+    func verifyLogs() { partitionChecker.verifyLogs(of: nodes, world: world) }
+
+    /// Whether some committed records may exist on this broker alone.
+    func holdsOnlyCopy(_ node: SimulatedNode) -> Bool { partitionChecker.holdsOnlyCopy(node) }
+
+    /// The broker's storage was damaged, so its term may go back and its replicas no longer count as copies.
+    func storageChanged(on node: SimulatedNode) {
+        checker.forget(broker: node.number)
+        partitionChecker.forgetCopies(on: node)
+    }
+
+    /// A quorum recovery rewrites the metadata log. What clients were promised still holds.
+    func beginNewHistory() { checker = ReplicaChecker() }
+
+    /// The end of the committed metadata log.
+    var committedEnd: Offset { checker.committedEnd }
+
+    /// Every broker serves and has caught up, and every replica is in sync.
+    var isHealthy: Bool { nodes.allSatisfy { $0.isUp && !$0.isCatchingUp } && leader != nil && isWhole }
 
     /// The cluster has noticed that the broker is away, and others lead all that it has.
     func canDoWithout(_ broker: Int) -> Bool {
@@ -194,7 +215,7 @@ package final class Cluster {
         return image.partition(id, 0)?.leader.value == Int32(host.number)
     }
 
-    private var newestImage: ClusterImage? { nodes.compactMap { $0.topology?.image }.max { $0.lastOffset < $1.lastOffset } }
+    var newestImage: ClusterImage? { nodes.compactMap { $0.topology?.image }.max { $0.lastOffset < $1.lastOffset } }
 
     /// Every partition has all of its replicas, more than one, in sync on brokers that run and know of it.
     var isWhole: Bool {
@@ -218,6 +239,7 @@ package final class Cluster {
             return
                 "broker \(node.number): \(probe.isLeader ? "leads" : "follows") term \(probe.term), committed "
                 + "\(probe.committedOffset), applied \(probe.appliedOffset)"
+                + (node.isUp ? "" : ", not up")
                 + (probe.failureReason.map { ", failed: \($0)" } ?? "")
         }.joined(separator: "; ")
             + outOfSync + "; clients: "

@@ -24,6 +24,7 @@ package final class Simulation {
     private let plan: FaultPlan
     private var undecided = 0
     private var world: World { cluster.world }
+    private var hasOperatorFaults: Bool { !options.faults.operations.faults.isEmpty }
 
     /// How long a cluster may take to come to order once nothing goes wrong any more: connections that hang are given up after
     /// `userTimeout`, sessions after theirs.
@@ -32,6 +33,10 @@ package final class Simulation {
     package init(seed: UInt64, options: SimulationOptions? = nil, print: ((String) -> Void)? = nil) {
         self.seed = seed
         var options = options ?? SimulationOptions(seed: seed)
+        options.brokers = max(options.brokers, options.voters)
+        options.faults.electionTimeoutMs = options.electionTimeoutMs
+        options.faults.rotting = Array(options.faults.rotting.filter { $0 <= options.voters }.prefix((options.voters - 1) / 2))
+        options.fitOperatorFaults()
         // A leader tells by its own clock how long a node lives.
         if options.faults.kinds.contains(.skewClock) { options.workload.ttlNodes = 0 }
         // What their readers were shown must be there, and nobody mends a record at once.
@@ -60,13 +65,17 @@ package final class Simulation {
 
     private func comeUp() {
         cluster.inspect(everyMs: 250)
-        for node in cluster.nodes { node.start() }
+        for node in cluster.nodes {
+            node.mayFail = false
+            node.start()
+        }
         for client in cluster.clients { client.start() }
-        for client in cluster.kafkaClients { client.start() }
+        if !hasOperatorFaults { for client in cluster.kafkaClients { client.start() } }
         demand("a fresh cluster elects a leader", withinMs: 20_000) { cluster.leader != nil }
     }
 
     private func goWrong() {
+        if hasOperatorFaults { return Operator(cluster: cluster, background: plan, simulation: options).carryOutFaults() }
         plan.begin()
         cluster.run(forMs: options.faultyMs)
     }

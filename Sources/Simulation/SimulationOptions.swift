@@ -2,6 +2,7 @@ import Vocabulary
 
 /// What one run is made of: all of it drawn from the seed, unless said otherwise.
 package struct SimulationOptions: Sendable {
+    /// A run has at least as many brokers as voters.
     package var brokers: Int
     /// How many of the brokers vote at first; the others observe.
     package var voters: Int
@@ -19,6 +20,20 @@ package struct SimulationOptions: Sendable {
     package var snapshotBytes: Int64
     /// So many in a hundred reads that must not wait find less than they ask for in memory.
     package var coldReadPercent = 0
+    package var dataLoops = 1
+    /// A loop's thread is preempted before one in so many posts to another loop; 0: never.
+    package var preemptOnceIn = 0
+    package var preemptMaxMs: Int64 = 5
+    /// `min.insync.replicas`
+    package var inSyncMin = 1
+    /// `controller.quorum.restart.wait.ms`; nil: the default, which masks some violations of Raft's rules.
+    package var restartWaitMs: Int64?
+    /// `leader.election.wait.ms`
+    package var electionWaitMs: Int64 = 5000
+    /// The cluster starts at metadata.version 1.
+    package var startsAtInitialVersion = false
+    /// Further broker properties.
+    package var properties: [String: String] = [:]
 
     package init(seed: UInt64) {
         var chance = SeededGenerator(seed: seed ^ 0x0B71_0115)
@@ -46,6 +61,30 @@ package struct SimulationOptions: Sendable {
         if seed.isMultiple(of: 7) { workload.kafka.workers = Int.random(in: 2...5, using: &chance) }
         workload.kafka.isClassic = seed.isMultiple(of: 21)
         if seed % 11 == 6 { workload.kafka.transactors = 2 * Int.random(in: 1...2, using: &chance) }
+        dataLoops = Int.random(in: 1...3, using: &chance)
+        preemptOnceIn = [0, 10, 100].randomElement(using: &chance)!
+        inSyncMin = Int.random(in: 1...2, using: &chance)
+        restartWaitMs = chance.once(in: 3) ? nil : 0
+        startsAtInitialVersion = chance.once(in: 8)
+        if seed.isMultiple(of: 4) {
+            faults.operations = OperatorOptions.drawn(from: &chance)
+            // These runs are long, and their partitions must live long enough to have something to lose.
+            (workload.clients, workload.pauseMs) = (min(workload.clients, 3), max(workload.pauseMs, 60))
+            (workload.kafka.clients, workload.kafka.deletes) = (2, chance.once(in: 4))
+        }
+    }
+
+    /// Replaces everything that the seed drew: three voters, no clients, no faults. Focused scenarios add to this.
+    package mutating func minimize() {
+        (brokers, voters, disks, dataLoops, inSyncMin) = (0, 3, 1, 1, 1)
+        (network, workload, faults) = (NetworkOptions(), WorkloadOptions(), FaultOptions())
+        (faultyMs, electionTimeoutMs, snapshotBytes, syncMicroseconds) = (3000, 300, 20 << 20, 200...2000)
+        (coldReadPercent, preemptOnceIn, restartWaitMs, startsAtInitialVersion) = (0, 0, 0, false)
+        (workload.clients, workload.napOnceIn) = (0, 0)
+        (workload.kafka.topics, workload.kafka.replicas) = (1, 3)
+        (workload.kafka.deletes, workload.kafka.moves, workload.kafka.altersConfigs) = (false, false, false)
+        (faults.gapMs, faults.durationMaxMs) = (500, 500)
+        properties["log.scrub.interval.ms"] = "3600000"
     }
 
     /// For the message of a failed run.
@@ -54,5 +93,6 @@ package struct SimulationOptions: Sendable {
             + (faults.kinds.isEmpty ? "none" : faults.kinds.map(\.rawValue).joined(separator: ","))
             + " every \(faults.gapMs) ms for \(faultyMs) ms, election timeout \(electionTimeoutMs) ms, snapshot after "
             + "\(snapshotBytes) bytes, latency \(network.latencyMicroseconds) us, syncs \(syncMicroseconds) us, cold reads \(coldReadPercent) %, window \(network.windowBytes) bytes"
+            + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue))"
     }
 }

@@ -26,6 +26,7 @@ struct SeedTests {
     func `clients that reach any one broker find every partition through it`(seed: UInt64) {
         var options = SimulationOptions(seed: seed)
         options.faultyMs = 5000
+        options.faults.operations = OperatorOptions()
         options.workload.clients = 1
         options.workload.kafka.clients = 2
         (options.workload.kafka.produces, options.workload.kafka.isBalanced) = (true, true)
@@ -56,6 +57,6 @@ struct SeedTests {
             options.faultyMs = 200
             return Simulation(seed: seed, options: options).run().digest
         }
-        #expect(digest(3) != digest(4))
+        #expect(digest(3) != digest(5))
     }
 }

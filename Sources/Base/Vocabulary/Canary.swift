@@ -55,41 +55,41 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case keepsProducerEpochs = 24
     /// Offsets of a transaction count before it is committed.
     case countsOpenOffsets = 25
+    /// Replicas stay in the ISR and ELR although their log directory is a copy or has an older storage epoch.
+    case trustsRestoredDirectory = 26
+    /// The controller elects a partition leader without comparing the replicas' logs.
+    case electsWithoutEvidence = 27
+    /// A follower truncates below its high watermark whenever the leader tells it to.
+    case truncatesCommitted = 28
+    /// A voter casts full votes although its log may be blank or restored from a backup.
+    case trustsRestoredVoter = 29
+    /// Journal corruption is forgotten if the broker crashes before it has told the controller.
+    case forgetsJournalDamage = 30
+    /// A log with missing or shortened segments opens as if it were complete.
+    case ignoresMissingSegments = 31
+    /// The response to an earlier ISR proposal is taken for the response to the pending one.
+    case acceptsStaleISRResponse = 32
+    /// Voters with the history from before a quorum recovery can rejoin the cluster.
+    case acceptsOldHistory = 33
+    /// A voter whose disk was replaced stays in the voter set under its old directory id.
+    case keepsReplacedVoter = 34
+    /// Voters are dialed only at the addresses in the metadata log, never at the configured ones.
+    case ignoresNewAddresses = 35
 
-    /// One that finds it first, as long as runs stay as they are: others do when something changes.
-    package var seed: UInt64 {
-        switch self {
-        case .acknowledgesUnsynced: 19
-        case .forgetsVote: 59
-        case .commitsOldTerm: 555
-        case .votesForShorterLog: 9
-        case .keepsConflict: 9
-        case .readsWithoutProof: 164
-        case .keepsEphemerals, .losesEvents: 2
-        case .forgetsTopics: 10
-        case .expiresNodesEarly, .letsAnyoneRead: 1
-        case .acknowledgesUnsyncedRecords: 406
-        case .forgetsProducers: 1
-        case .ignoresJournal: 8
-        case .countsUnsyncedFollowers: 400
-        case .ignoresHistories: 17
-        case .passesJoining: 24
-        case .electsAnyone: 76
-        case .givesUnreleased: 56
-        case .answersUncommitted: 70
-        case .hidesRebalances: 42
-        case .showsOpenTransactions, .opensUnverified, .keepsProducerEpochs, .countsOpenOffsets: 6
-        }
+    /// One bit for each raw value.
+    private static let chosen = Atomic<UInt64>(0)
+
+    /// Enables exactly this bug in the whole process, or none.
+    package static func choose(_ canary: Canary?) { choose(all: canary.map { [$0] } ?? []) }
+
+    /// Enables exactly these bugs in the whole process. Defences overlap, so some faults only show with several turned off.
+    package static func choose(all canaries: [Canary]) {
+        chosen.store(canaries.reduce(0) { $0 | 1 << UInt64($1.rawValue) }, ordering: .relaxed)
     }
 
-    private static let chosen = Atomic<UInt8>(0)
-
-    /// Lets it sing from now on, in the whole process; nil: none.
-    package static func choose(_ canary: Canary?) { chosen.store(canary?.rawValue ?? 0, ordering: .relaxed) }
-
-    /// Whether this is the bug in force.
+    /// Whether this bug is enabled.
     @inline(__always)
-    package var isChosen: Bool { Self.chosen.load(ordering: .relaxed) == rawValue }
+    package var isChosen: Bool { Self.chosen.load(ordering: .relaxed) & (1 &<< UInt64(rawValue)) != 0 }
 }
 #else
 /// The program that people run has no planted bugs: where one is asked for, the answer is compiled in.

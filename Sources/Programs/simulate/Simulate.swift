@@ -17,6 +17,8 @@ struct Simulate: ParsableCommand {
               simulate --seed 42 --trace
               simulate --seeds 1..500
               simulate --seeds 1..50 --twice
+              simulate --seeds 1..20 --faults reformat,kill --set voters=3
+              simulate --canary acknowledgesUnsynced
               simulate --seeds 1..100 --canary acknowledgesUnsynced
               simulate --from 1 --minutes 480
             """)
@@ -30,14 +32,26 @@ struct Simulate: ParsableCommand {
     @Flag(help: "Print only what fails, and the sum.") var quiet = false
     @Option(
         help:
-            "Only these faults, by name: \(FaultOptions.Kind.allCases.map(\.rawValue).joined(separator: ", ")); or none."
+            "Only these faults, by name: \(FaultOptions.names.joined(separator: ", ")); or none."
     )
     var faults: String?
     @Option(
         help: ArgumentHelp(
-            "Plant a bug: it must be found, or the exit code is 1. For builds with CANARIES=1 in the environment.",
+            "Run a planted bug's scenario. The exit code is 1 unless a seed fails with the bug and passes without it. "
+                + "For debug builds, and builds with CANARIES=1 in the environment.",
             valueName: "name"))
     var canary: String?
+    @Option(help: ArgumentHelp("The scenarios and seeds for --canary. (default: Tests/canaries.txt)", valueName: "file"))
+    var table: String?
+    @Option(help: ArgumentHelp("Enable a planted bug in an ordinary run. Can be repeated.", valueName: "name"))
+    var plant: [String] = []
+    @Option(
+        name: .customLong("set"),
+        help: ArgumentHelp(
+            "Override an option that the seed draws, or set a broker property. Can be repeated. Options: "
+                + OptionSetting.names.joined(separator: ", ") + ".",
+            valueName: "name=value"))
+    var settings: [String] = []
 
     @Flag(help: "Print the names of the planted bugs, and nothing else.") var canaries = false
 
@@ -45,44 +59,59 @@ struct Simulate: ParsableCommand {
         if canaries { return print(PlantedBugs.names.joined(separator: "\n")) }
         try OneOrder.insist()
         LastWords.arm()
-        if let canary { try PlantedBugs.plant(canary) }
+        try PlantedBugs.plant(plant)
+        if let canary { return try prove(canary) }
         var tally = Tally()
-        let deadline = from == nil ? nil : clock() + minutes * 60
-        for seed in try list() {
-            if let deadline, clock() > deadline { break }
-            let result = try play(seed, &tally)
-            if result.failure != nil, canary != nil { break }
-        }
+        for seed in try list() { try play(seed, &tally) }
         print(tally.line)
-        if canary != nil, tally.failed.isEmpty {
-            print("the bug was not found")
-            throw ExitCode(1)
-        }
-        if canary == nil, !tally.failed.isEmpty {
+        if !tally.failed.isEmpty {
             print("failed seeds: \(tally.failed.map(String.init).joined(separator: " "))")
             throw ExitCode(1)
         }
+    }
+
+    /// Without seeds on the command line only the table's seed is tried, so that a stale one fails at once.
+    private func prove(_ name: String) throws {
+        try PlantedBugs.plant([name])
+        let flags = (trace ? ["--trace"] : []) + (twice ? ["--twice"] : [])
+        let scenario = try CanaryScenario(name, table: table ?? CanaryScenario.defaultTable, extraArguments: overrides + flags)
+        let isSearch = seed != nil || seeds != nil || from != nil
+        let candidates: any Sequence<UInt64> = isSearch ? try list() : [scenario.seed]
+        for seed in candidates where try scenario.isFound(seed: seed, quiet: quiet) {
+            return print("canary \(name): found with seed \(seed)")
+        }
+        let advice = isSearch ? "" : ". Seed \(scenario.seed) is stale; run Tests/canaries --search SIMULATE"
+        print("canary \(name): the bug was not found\(advice)")
+        throw ExitCode(1)
+    }
+
+    /// The arguments that decide a run together with its seed.
+    private var overrides: [String] {
+        var arguments = settings.flatMap { ["--set", $0] }
+        if let faults { arguments += ["--faults", faults] }
+        return arguments + plant.flatMap { ["--plant", $0] }
     }
 
     private func list() throws -> any Sequence<UInt64> {
         switch (seed, seeds, from) {
         case (let seed?, nil, nil): return [seed]
         case (nil, let range?, nil): return range.range
-        case (nil, nil, let first?): return first...UInt64.max
-        case (nil, nil, nil): if let canary { return try PlantedBugs.seeds(for: canary) }
+        case (nil, nil, let first?):
+            let deadline = clock() + minutes * 60
+            return sequence(first: first) { clock() > deadline ? nil : $0 &+ 1 }
         default: break
         }
         throw ValidationError("Give one of --seed, --seeds and --from.")
     }
 
-    private func play(_ seed: UInt64, _ tally: inout Tally) throws -> Simulation.Result {
+    private func play(_ seed: UInt64, _ tally: inout Tally) throws {
         let result = try once(seed, traced: trace)
         tally.add(result)
         if let failure = result.failure {
             print("\nseed \(seed) FAILED: \(failure)")
             print("options: \(result.options.description)")
             if !trace { for line in result.trace { print(line) } }
-            print("again: simulate --seed \(seed) --trace" + (faults.map { " --faults \($0)" } ?? ""))
+            print("again: simulate --seed \(seed) --trace" + overrides.map { " " + $0 }.joined())
         } else if !quiet {
             print(
                 "seed \(seed) ok, digest \(result.digest), \(result.virtualMs / 1000) s, \(result.happenings) happenings, "
@@ -99,30 +128,26 @@ struct Simulate: ParsableCommand {
                 )
             }
         }
-        return result
+        fflush(nil)
     }
 
     private func once(_ seed: UInt64, traced: Bool) throws -> Simulation.Result {
         var options = SimulationOptions(seed: seed)
-        if let faults { options.faults.kinds = try kinds(faults) }
+        for text in settings {
+            guard let setting = OptionSetting(text) else { throw ValidationError("Unknown option or invalid value in --set \(text).") }
+            setting.apply(to: &options)
+        }
+        if let faults, !options.faults.choose(named: faults) {
+            throw ValidationError("Unknown fault in \(faults). There are: \(FaultOptions.names.joined(separator: ", ")).")
+        }
         let simulation = Simulation(seed: seed, options: options, print: traced ? { print($0) } : nil)
         LastWords.current = simulation
         defer { LastWords.current = nil }
         if traced {
-            print(options.description)
+            print(simulation.options.description)
             print(simulation.cluster.world.trace.header)
         }
         return simulation.run()
-    }
-
-    private func kinds(_ list: String) throws -> [FaultOptions.Kind] {
-        if list == "none" { return [] }
-        return try list.split(separator: ",").map { name in
-            guard let kind = FaultOptions.Kind(rawValue: String(name)) else {
-                throw ValidationError("There is no fault \(name).")
-            }
-            return kind
-        }
     }
 }
 
@@ -205,10 +230,7 @@ private enum PlantedBugs {
     #if CANARIES
     static var names: [String] { Canary.allCases.map { "\($0)" } }
 
-    static func plant(_ name: String) throws { Canary.choose(try find(name)) }
-
-    /// Where none is given: the one that found the bug last, then others.
-    static func seeds(for name: String) throws -> [UInt64] { [try find(name).seed] + (1...1000) }
+    static func plant(_ names: [String]) throws { Canary.choose(all: try names.map(find)) }
 
     private static func find(_ name: String) throws -> Canary {
         if let bug = Canary.allCases.first(where: { "\($0)" == name }) { return bug }
@@ -217,11 +239,10 @@ private enum PlantedBugs {
     #else
     static var names: [String] { [] }
 
-    static func plant(_ name: String) throws {
+    static func plant(_ names: [String]) throws {
+        if names.isEmpty { return }
         throw ValidationError("This build has no planted bugs. Build with CANARIES=1 in the environment.")
     }
-
-    static func seeds(for name: String) throws -> [UInt64] { [] }
     #endif
 }
 

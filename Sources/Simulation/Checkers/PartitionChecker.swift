@@ -10,7 +10,8 @@ import Vocabulary
 ///
 /// - One leader per epoch.
 /// - Below what anybody took for committed, all replicas have the same bytes, for good.
-/// - Who is in sync has all of that.
+/// - Who is in sync has all of that; a follower has it on stable storage.
+/// - No replica truncates committed records: the simulator has no unclean elections.
 struct PartitionChecker {
     /// A committed batch, and who showed it first.
     private struct Batch {
@@ -24,6 +25,9 @@ struct PartitionChecker {
         var segment = ""
         var position = 0
         var offset: Offset = 0
+        /// The first offset that the files skip.
+        var gap: Offset?
+        var highWatermark: Offset = 0
     }
     private struct Replica: Hashable {
         let broker: Int
@@ -35,36 +39,63 @@ struct PartitionChecker {
     /// The highest high watermark that any replica knew.
     private var highest: [TopicIDPartition: Offset] = [:]
     private var cursors: [Replica: Cursor] = [:]
+    /// The newest metadata that any broker has had.
+    private var newest: ClusterImage?
+    /// How much was committed when each replica was last in the ISR or ELR.
+    private var copies: [Replica: Offset] = [:]
     /// False while records may rot on a disk: they are compared at the end.
     private var comparesBytes: Bool
 
     init(comparesBytes: Bool) { self.comparesBytes = comparesBytes }
 
     mutating func look(at nodes: [SimulatedNode], world: World) {
-        var newest: ClusterImage?
+        var replicas: [(node: SimulatedNode, partition: Partition)] = []
         for node in nodes {
             guard let topology = node.topology else { continue }
             if topology.image.lastOffset > newest?.lastOffset ?? -1 { newest = topology.image }
-            for partition in Self.partitions(of: topology) { look(at: partition, on: node, world) }
-        }
-        guard let newest else { return }
-        for node in nodes {
-            guard let topology = node.topology else { continue }
-            for partition in Self.partitions(of: topology) {
-                guard newest.partitions[partition.key]?.isr.contains(BrokerID(Int32(node.number))) == true,
-                    let committed = highest[partition.key], partition.logEnd < committed
-                else { continue }
-                world.fail(
-                    "who is in sync has all that is committed",
-                    "\(partition.id) ends at \(partition.logEnd) on broker \(node.number), and \(committed) was committed")
+            replicas += Self.partitions(of: topology).map { (node, $0) }
+            if node.committedRecordsTruncated > 0 {
+                world.fail("committed records are not truncated", "broker \(node.number) counts \(node.committedRecordsTruncated)")
             }
+        }
+        for (node, partition) in replicas { look(at: partition, on: node, world) }
+        for (node, partition) in replicas where isInSync(partition, on: node) {
+            let end = partition.place?.durable ?? partition.logEnd
+            guard let committed = highest[partition.key], end < committed else { continue }
+            world.fail(
+                "who is in sync has all that is committed",
+                "\(partition.id) ends at \(partition.logEnd) (durably at \(end)) on broker \(node.number), and \(committed) was committed")
+        }
+        for (key, committed) in highest {
+            guard let state = newest?.partitions[key] else { continue }
+            for id in state.isr + state.eligibleLeaders { copies[Replica(broker: Int(id.value), partition: key)] = committed }
         }
     }
 
-    /// What was compared before is compared again: it may have changed where it lies.
-    mutating func beginAnew() {
+    private func isInSync(_ partition: Partition, on node: SimulatedNode) -> Bool {
+        !node.mayLackRecords && newest?.partitions[partition.key]?.isr.contains(node.id) == true
+    }
+
+    func holdsOnlyCopy(_ node: SimulatedNode) -> Bool {
+        highest.contains { key, committed in
+            guard let state = newest?.partitions[key], state.replicas.contains(node.id) else { return false }
+            return !state.replicas.contains { $0 != node.id && copies[Replica(broker: Int($0.value), partition: key)] ?? 0 >= committed }
+        }
+    }
+
+    mutating func forgetCopies(on node: SimulatedNode) { copies = copies.filter { $0.key.broker != node.number } }
+
+    /// Compares all files again, since they may have changed, and requires that in-sync replicas skip no offset.
+    mutating func verifyLogs(of nodes: [SimulatedNode], world: World) {
         cursors = [:]
         comparesBytes = true
+        look(at: nodes, world: world)
+        for node in nodes {
+            for partition in node.topology.map(Self.partitions) ?? [] where isInSync(partition, on: node) {
+                guard let gap = cursors[Replica(broker: node.number, partition: partition.key)]?.gap else { continue }
+                world.fail("an in-sync replica has no gaps", "\(partition.id) lacks offset \(gap) on broker \(node.number)")
+            }
+        }
     }
 
     /// Nothing goes wrong any more: leaders know again of all that was ever committed.
@@ -97,11 +128,12 @@ struct PartitionChecker {
         highest[key] = max(highest[key] ?? 0, known)
         var cursor = cursors[Replica(broker: node.number, partition: key)] ?? Cursor(partition: partition)
         if cursor.partition !== partition { cursor = Cursor(partition: partition) }
-        if partition.logEnd < cursor.offset {
+        if partition.logEnd < cursor.highWatermark {
             world.fail(
                 "what is committed stays",
-                "\(partition.id) was cut to \(partition.logEnd) on broker \(node.number), and was committed up to \(cursor.offset)")
+                "\(partition.id) was cut to \(partition.logEnd) on broker \(node.number), and was committed up to \(cursor.highWatermark)")
         }
+        cursor.highWatermark = known
         // Replicas compact for themselves, each when it is worth it.
         let isCompacted = node.topology?.topic(id: partition.topicID)?.config.log.cleanupCompact ?? false
         if comparesBytes, !isCompacted, cursor.offset < known { compare(partition, on: node, upTo: known, &cursor, world) }
@@ -112,7 +144,7 @@ struct PartitionChecker {
         _ partition: Partition, on node: SimulatedNode, upTo end: Offset, _ cursor: inout Cursor, _ world: World
     ) {
         guard let disk = partition.disk.disk as? SimulatedDisk else { invariantFailed("\(partition.id) lies on no simulated disk") }
-        let segments = disk.paths.filter { $0.hasPrefix("\(partition.id)/") && $0.hasSuffix(".log") && $0 >= cursor.segment }.sorted()
+        let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }
             guard let bytes = disk.bytes(of: segment) else { return }
@@ -122,6 +154,7 @@ struct PartitionChecker {
                 var hasher = Hasher()
                 bytes[cursor.position..<cursor.position + header.sizeInBytes].withUnsafeBytes { hasher.combine(bytes: $0) }
                 note(Batch(hash: hasher.finalize(), broker: node.number), at: header.baseOffset, of: partition, world)
+                if header.baseOffset > cursor.offset.value { cursor.gap = cursor.gap ?? cursor.offset }
                 cursor.position += header.sizeInBytes
                 cursor.offset = Offset(header.nextOffset)
             }

@@ -40,6 +40,8 @@ struct ReplicaChecker {
     /// The highest end that any replica saw committed.
     var committedEnd: Offset { committedMax }
 
+    mutating func forget(broker: Int) { last[broker] = nil }
+
     mutating func look(at node: SimulatedNode, _ probe: any ReplicaProbe, world: World) {
         let broker = node.number
         // It says nothing any more, so what it has in memory binds nobody.

@@ -38,6 +38,7 @@ package struct FaultOptions: Sendable {
         }
     }
     package var kinds: [Kind] = []
+    package var operations = OperatorOptions()
     /// Between two strokes, on average; of the aimed, between two of a kind or two bursts of it.
     package var gapMs: Int64 = 800
     /// How long what is ended again lasts, at most.
@@ -48,6 +49,16 @@ package struct FaultOptions: Sendable {
     package var rotting: [Int] = []
 
     package init() {}
+
+    package static var names: [String] { Kind.allCases.map(\.rawValue) + OperatorFault.allCases.map(\.rawValue) }
+
+    /// Selects faults by a comma-separated list of names, or `none`. Returns false if a name is unknown.
+    package mutating func choose(named list: String) -> Bool {
+        let names = list == "none" ? [] : list.split(separator: ",").map(String.init)
+        kinds = names.compactMap(Kind.init)
+        operations.faults = names.compactMap(OperatorFault.init)
+        return kinds.count + operations.faults.count == names.count
+    }
 
     static func drawn(brokers: Int, from chance: inout SeededGenerator) -> FaultOptions {
         var options = FaultOptions()

@@ -20,7 +20,7 @@ extension FaultPlan {
             cluster.node(broker).start()
             // It could not, or is not through with its leave-taking.
             let isUp = [.running, .paused].contains(cluster.node(broker).state)
-            if !isUp { mend(.start(broker: broker), afterMs: duration()) }
+            if !isUp, !cluster.node(broker).isHeldDown { mend(.start(broker: broker), afterMs: duration()) }
         case .restart(let broker):
             cluster.node(broker).crash(.process)
             cluster.node(broker).start()
@@ -43,6 +43,10 @@ extension FaultPlan {
     }
 
     private func strikeMachine(_ fault: Fault) {
+        switch fault {
+        case .rot(let broker), .fillDisk(let broker, _), .failSync(let broker, _): cluster.node(broker).mayFail = true
+        default: break
+        }
         switch fault {
         case .rot(let broker): rot(cluster.node(broker))
         case .rotRecords(let broker): if cluster.isWhole { rotRecords(cluster.node(broker)) }

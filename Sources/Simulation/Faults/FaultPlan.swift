@@ -11,6 +11,7 @@ package final class FaultPlan {
     package let options: FaultOptions
     unowned let cluster: Cluster
     private(set) var isOver = false
+    private var isNextScheduled = false
     package internal(set) var counts: [FaultOptions.Kind: Int] = [:]
     /// Until then a kind of aimed faults rests.
     var restsUntil: [FaultOptions.Kind: Instant] = [:]
@@ -29,7 +30,9 @@ package final class FaultPlan {
 
     // MARK: - Dealing by the clock
 
+    /// Begins the faults, or resumes them after `heal`.
     package func begin() {
+        isOver = false
         scheduleNext()
         if options.kinds.contains(where: \.isAimed) {
             cluster.onOccasion = { [weak self] occasion in self?.take(occasion) }
@@ -38,12 +41,14 @@ package final class FaultPlan {
     }
 
     private func scheduleNext() {
-        guard options.kinds.contains(where: { !$0.isAimed }) else { return }
+        guard !isNextScheduled, options.kinds.contains(where: { !$0.isAimed }) else { return }
+        isNextScheduled = true
         let gap = Int64.random(in: 1...2 * options.gapMs, using: &world.faults)
         world.schedule(.fault(.next), afterMicroseconds: gap * 1000)
     }
 
     func dealNext() {
+        isNextScheduled = false
         guard !isOver else { return }
         if let fault = deal() { strike(fault) }
         scheduleNext()

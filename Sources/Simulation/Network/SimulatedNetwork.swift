@@ -14,6 +14,7 @@ package final class SimulatedNetwork {
     package var options: NetworkOptions
     var sockets: [SocketID: SimulatedSocket] = [:]
     var nextID: SocketID = 1
+    var addresses = BrokerAddresses()
     /// Ports that are listened on.
     private var listeners: Set<Listener> = []
     /// Machines without power: nothing that comes to them is answered.
@@ -39,8 +40,9 @@ package final class SimulatedNetwork {
     /// - Returns: the dialer's end; `connected` or `connectFailed` follows.
     package func dial(from host: HostID, to target: HostID, port: UInt16) -> SocketID {
         let socket = make(host, target, port, .dialing)
-        after(socket.path, .knocks(socket.id))
-        world.schedule(.network(.dialTimedOut(socket.id)), afterMicroseconds: options.dialTimeoutMicroseconds)
+        let lookup = max(0, addresses.resolvesAt - world.now) / 1000
+        world.schedule(.network(.knocks(socket.id)), afterMicroseconds: lookup + latency(socket.path))
+        world.schedule(.network(.dialTimedOut(socket.id)), afterMicroseconds: lookup + options.dialTimeoutMicroseconds)
         return socket.id
     }
 

@@ -17,6 +17,9 @@ final class HostedLoop {
     /// It has had its last call.
     var isOver = false
     private var idleTurns = 0
+    /// Mail that the loop had not posted yet when its thread was preempted, and when the thread runs again.
+    private var unposted: [Mail] = []
+    private var resumesAt = Instant(nanoseconds: 0)
 
     var mailbox: [Mail] = []
     var arrivals: [Arrival] = []
@@ -46,6 +49,8 @@ final class HostedLoop {
 
     /// - Returns: when it wants the next one.
     func turn() -> Instant? {
+        if world.now < resumesAt { return resumesAt }
+        flushMail()
         let isIdle = mailbox.isEmpty && arrivals.isEmpty && readable.isEmpty && writable.isEmpty
         takeMail()
         let arrivals = self.arrivals
@@ -65,6 +70,7 @@ final class HostedLoop {
         let wake = logic.advance(to: node.moment)
         settle()
         watchForSpinning(isIdle: isIdle, wake)
+        if !unposted.isEmpty { return resumesAt }
         let isLeftOver = !mailbox.isEmpty || !readable.isEmpty
         return isLeftOver ? world.now : wake
     }
@@ -209,7 +215,7 @@ final class HostedLoop {
 
     private func run(_ effect: LoopEffect) {
         switch effect {
-        case .post(let mail): node.post(mail)
+        case .post(let mail): post(mail)
         case .log(let line): node.log(line)
         case .sync(let request): node.sync(request)
         case .writeBack: break
@@ -217,13 +223,27 @@ final class HostedLoop {
         case .up: node.cameUp()
         case .failed(let error): node.failed("\(error)")
         case .dial(let dial):
-            guard let target = HostID(address: dial.host) else {
+            guard let target = network.addresses.host(at: dial.host) else {
                 return logic.dialFailed(dial.token, DialFailure("no such host: \(dial.host)"), now: node.moment)
             }
             let socket = network.dial(from: node.host, to: target, port: dial.port)
             dials[socket] = dial.token
             node.own(socket, by: self)
         }
+    }
+
+    /// While this loop is preempted, other loops already see its changes to shared state, and their mail overtakes its own.
+    private func post(_ mail: Mail) {
+        if unposted.isEmpty {
+            guard node.state == .running, world.nodes.once(in: node.preemption.onceIn) else { return node.post(mail) }
+            let delay = Int64.random(in: 1000...node.preemption.maxMs * 1_000_000, using: &world.nodes)
+            resumesAt = Instant(nanoseconds: world.now.nanoseconds + delay)
+        }
+        unposted.append(mail)
+    }
+
+    func flushMail() {
+        while !unposted.isEmpty { node.post(unposted.removeFirst()) }
     }
 
     private func drop(_ connection: HostedConnection) {

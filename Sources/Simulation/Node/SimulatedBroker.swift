@@ -1,6 +1,6 @@
 import Broker
-import CommitLog
 import Loops
+import Metadata
 import Partitions
 import Ports
 import Quorum
@@ -8,7 +8,7 @@ import Serving
 import SimulatedDisk
 import Vocabulary
 
-/// A real broker on a simulated machine: its quorum loop, its control loop and one data loop.
+/// A real broker on a simulated machine: its quorum loop, its control loop and its data loops.
 enum SimulatedBroker {
     static let kafkaPort: UInt16 = 9092
     static let quorumPort: UInt16 = 9093
@@ -20,19 +20,14 @@ enum SimulatedBroker {
         for _ in 0..<options.brokers {
             cluster.addNode(disks: options.disks) { try boot($0, options, now: $1, seed: $2) }
         }
-        let voters = cluster.nodes.prefix(options.voters).map { node in
-            QuorumVoter(
-                id: BrokerID(Int32(node.number)), directory: directoryID(node.number),
-                host: node.host.address,
-                port: quorumPort)
-        }
         for node in cluster.nodes {
             node.usualSyncLatency = options.syncMicroseconds
+            node.preemption = (options.preemptOnceIn, options.preemptMaxMs)
             for (index, disk) in node.disks.enumerated() {
                 disk.setColdReads(percent: options.coldReadPercent, seed: UInt64(node.number << 8 | index))
             }
         }
-        for node in cluster.nodes { format(node, node.number <= options.voters ? voters : []) }
+        for node in cluster.nodes { Volumes.format(node, initialVoters: options.voters) }
         for _ in 0..<options.workload.clients { cluster.addClient(port: zookeeperPort) }
         for _ in 0..<options.workload.kafka.clients { cluster.addKafkaClient(port: kafkaPort) }
         for _ in 0..<options.workload.kafka.workers { cluster.addKafkaClient(port: kafkaPort, isWorker: true) }
@@ -40,39 +35,21 @@ enum SimulatedBroker {
         cluster.kafka.isCoordinator = { [unowned cluster] in cluster.coordinatesGroups($0) }
         let quorumOperator = QuorumOperator(world: cluster.world, network: cluster.network, port: kafkaPort)
         cluster.quorumOperator = quorumOperator
-        var disksReplaced = 0
         cluster.onReplace = { node in
-            disksReplaced += 1
-            let disk = node.disks[node.disks.count - 1]
-            disk.wipe()
-            let identity = DirectoryIdentity(
-                clusterID: clusterID, nodeID: BrokerID(Int32(node.number)), directoryID: directoryID(node.number, disk: 100 + disksReplaced))
-            do { _ = try LogDirectory.open(disk, identity: identity) } catch { invariantFailed("a new disk cannot be formatted: \(error)") }
+            node.disks[node.disks.count - 1].wipe()
+            Volumes.format(node, initialVoters: 0)
         }
         cluster.onOperator = { [unowned cluster] fault in carryOut(fault, on: cluster, by: quorumOperator) }
     }
 
-    private static func directoryID(_ broker: Int, disk: Int = 0) -> UUID128 {
-        UUID128(high: 0x4000, low: UInt64(disk << 8 | broker))
-    }
-
-    private static func format(_ node: SimulatedNode, _ voters: [QuorumVoter]) {
-        do {
-            for (index, disk) in node.disks.enumerated() {
-                let identity = DirectoryIdentity(
-                    clusterID: clusterID, nodeID: BrokerID(Int32(node.number)),
-                    directoryID: directoryID(node.number, disk: index))
-                _ = try LogDirectory.open(disk, identity: identity)
-            }
-            try QuorumStorage.writeBootstrap(disk: node.disks[0], voters: voters)
-        } catch { invariantFailed("a new disk cannot be formatted: \(error)") }
-    }
-
-    private static func config(_ node: SimulatedNode, _ options: SimulationOptions) -> BrokerConfig {
+    static func config(_ node: SimulatedNode, _ options: SimulationOptions) -> BrokerConfig {
         var config = BrokerConfig()
         // So small that it is gone round often.
         config.journalBytesMax = 256 << 10
         config.properties = ["log.scrub.interval.ms": "1500", "log.dir.slow.sync.ms": "100"]
+        config.properties["min.insync.replicas"] = String(options.inSyncMin)
+        // Several segments per log, so that one can go missing.
+        if !options.faults.operations.faults.isEmpty { config.properties["log.roll.ms"] = "1000" }
         if options.workload.kafka.workers > 0 {
             config.properties["offsets.topic.num.partitions"] = "1"
             config.properties["group.consumer.session.timeout.ms"] = "\(GroupLedger.sessionMs)"
@@ -87,16 +64,22 @@ enum SimulatedBroker {
             config.properties["offsets.topic.num.partitions"] = "1"
             config.properties["transaction.state.log.num.partitions"] = "2"
         }
+        config.properties.merge(options.properties) { _, given in given }
+        config.dataLoops = options.dataLoops
+        let address = node.network.addresses.address(ofBroker:)
         config.nodeID = BrokerID(Int32(node.number))
-        config.endpoints = [.init(listener: "PLAINTEXT", host: node.host.address, port: Int32(kafkaPort))]
+        config.endpoints = [.init(listener: "PLAINTEXT", host: address(node.number), port: Int32(kafkaPort))]
         if options.workload.kafka.isBalanced { config.requestForwarding = .always }
         config.quorum.mayVote = node.number <= options.voters
         config.quorum.endpoint = .init(
-            listener: "CONTROLLER", host: node.host.address, port: Int32(quorumPort))
+            listener: "CONTROLLER", host: address(node.number), port: Int32(quorumPort))
         config.quorum.places = (1...options.voters).filter { $0 != node.number }.map {
-            .init(id: BrokerID(Int32($0)), host: HostID.broker($0).address, port: quorumPort)
+            .init(id: BrokerID(Int32($0)), host: address($0), port: quorumPort)
         }
         config.quorum.electionTimeoutMs = options.electionTimeoutMs
+        config.quorum.electionWaitMs = options.electionWaitMs
+        if let waitMs = options.restartWaitMs { config.quorum.restartWaitMs = waitMs }
+        if options.startsAtInitialVersion { config.quorum.initialMetadataVersion = MetadataVersion.initial.rawValue }
         config.quorum.snapshotBytes = options.snapshotBytes
         config.zookeeper.containerCheckMs = options.workload.sweepMs
         return config
@@ -109,7 +92,8 @@ enum SimulatedBroker {
         let quorum = try start.quorumLoop(now: now)
         let control = start.controlLoop(now: now) { count, body in for index in 0..<count { body(index) } }
         let broker = start.broker
-        return BootedBroker(
+        let dataLoops = (0..<options.dataLoops).map { LoopID($0) }
+        var booted = BootedBroker(
             loops: [(.quorum, quorum), (.control, control)],
             ports: [
                 .init(number: quorumPort, listener: "CONTROLLER", loops: [.quorum]),
@@ -118,21 +102,25 @@ enum SimulatedBroker {
             probe: quorum.member,
             topology: broker.topology,
             whenUp: .init(
-                loops: { [(LoopID(0), DataLoop(id: LoopID(0), broker: broker, now: $0, seed: seed))] },
-                ports: [.init(number: kafkaPort, listener: "PLAINTEXT", loops: [LoopID(0)])]),
+                loops: { now in dataLoops.map { ($0, DataLoop(id: $0, broker: broker, now: now, seed: seed &+ UInt64($0.index))) } },
+                ports: [.init(number: kafkaPort, listener: "PLAINTEXT", loops: dataLoops)]),
             hasLeft: { broker.quorum.hasLeft },
             hasLostDisk: { broker.disks.contains { $0.standing == .offline } })
+        booted.isCatchingUp = { broker.quorum.isCatchingUp }
+        booted.committedRecordsTruncated = { broker.metrics.byLoop.reduce(0) { $0 + $1.counters.committedRecordsTruncated } }
+        return booted
     }
 
     // MARK: - The operator
 
     private static func carryOut(_ fault: Fault, on cluster: Cluster, by quorumOperator: QuorumOperator) {
         let server = HostID.broker(Int.random(in: 1...cluster.nodes.count, using: &cluster.world.faults))
+        func directoryID(_ broker: Int) -> UUID128 { Volumes.directoryID(of: cluster.node(broker)) ?? .zero }
         switch fault {
         case .addVoter(let broker):
             quorumOperator.addVoter(
                 Int32(broker), directory: directoryID(broker),
-                listener: ("CONTROLLER", HostID.broker(broker).address, quorumPort), cluster: clusterID,
+                listener: ("CONTROLLER", cluster.network.addresses.address(ofBroker: broker), quorumPort), cluster: clusterID,
                 at: server)
         case .removeVoter(let broker):
             quorumOperator.removeVoter(

@@ -89,6 +89,9 @@ package struct BootedBroker {
     package var hasLeft: () -> Bool
     /// Whether a log directory is offline until the next start.
     package var hasLostDisk: () -> Bool
+    /// Whether its metadata log has yet to catch up with a leader's.
+    var isCatchingUp: () -> Bool = { false }
+    var committedRecordsTruncated: () -> UInt64 = { 0 }
 
     package init(
         loops: [(id: LoopID, logic: any SimulatedLoop)], ports: [Port], probe: (any ReplicaProbe)? = nil, topology: SharedTopology? = nil,

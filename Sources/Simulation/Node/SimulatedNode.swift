@@ -36,11 +36,28 @@ package final class SimulatedNode {
     /// When it came up last.
     package private(set) var startedAt = Instant(nanoseconds: 0)
 
+    /// It is unfenced and serves Kafka's clients.
+    private(set) var isUp = false
+    /// The operator keeps it down: `start` does nothing.
+    var isHeldDown = false
+    /// Whether it has a reason to refuse to start or to stop itself. Without one, either is a violation.
+    var mayFail = true
+    /// It was rolled back unnoticed, so it can be in an ISR without all committed records until a follower objects.
+    var mayLackRecords = false
+    /// It runs on the metadata log from before a quorum recovery, which the checkers no longer follow.
+    var hasOldHistory = false
+    var preemption: (onceIn: Int, maxMs: Int64) = (0, 1)
+    /// Called before its memory is lost.
+    var willGoDown: (() -> Void)?
+
     /// What the checkers see of it while it runs.
     package private(set) var probe: (any ReplicaProbe)?
 
     /// The partitions that run there, as its loops see them.
-    var topology: Topology? { booted?.topology?.current() }
+    var topology: Topology? { hasOldHistory ? nil : booted?.topology?.current() }
+    var isCatchingUp: Bool { booted?.isCatchingUp() ?? true }
+    var committedRecordsTruncated: UInt64 { booted?.committedRecordsTruncated() ?? 0 }
+    var id: BrokerID { BrokerID(Int32(number)) }
 
     private let boot: Boot
     private var booted: BootedBroker?
@@ -80,7 +97,7 @@ package final class SimulatedNode {
 
     /// Starts the broker; one that cannot start stays down, and `startFailure` says why.
     package func start() {
-        guard state == .stopped else { return }
+        guard state == .stopped, !isHeldDown else { return }
         life += 1
         network.powerReturned(host)
         do {
@@ -88,14 +105,14 @@ package final class SimulatedNode {
             loops = booted.loops.map { HostedLoop($0.id, $0.logic, node: self) }
             for port in booted.ports { listen(port) }
             self.booted = booted
-            probe = booted.probe
+            probe = hasOldHistory ? nil : booted.probe
             state = .running
             startFailure = nil
             startedAt = world.now
             world.note(place, "started, life", life)
             for index in loops.indices { wakeSoon(index) }
         } catch {
-            startFailure = "\(error)"
+            failed("\(error)")
             network.processDied(host)
             world.note(place, "cannot start:", text: "\(error)")
         }
@@ -103,6 +120,7 @@ package final class SimulatedNode {
 
     package func crash(_ kind: SimulatedDisk.Crash) {
         guard state != .stopped else { return }
+        willGoDown?()
         world.note(place, kind == .power ? "LOST POWER" : "KILLED")
         if kind == .power { network.powerFailed(host) } else { network.processDied(host) }
         forget()
@@ -113,7 +131,10 @@ package final class SimulatedNode {
     package func stop() {
         guard state == .running else { return }
         world.note(place, "stops in order")
+        willGoDown?()
+        for loop in loops { loop.flushMail() }
         state = .stopping
+        isUp = false
         stopDeadline = world.now.adding(milliseconds: 2000)
         for index in loops.indices where loops[index].id != .quorum {
             for socket in loops[index].socketIDs { network.close(socket) }
@@ -137,6 +158,7 @@ package final class SimulatedNode {
     func cameUp() {
         guard let rest = booted?.whenUp, state == .running else { return }
         world.note(place, "is up")
+        isUp = true
         for (id, logic) in rest.loops(moment) {
             loops.append(HostedLoop(id, logic, node: self))
             wakeSoon(loops.count - 1)
@@ -145,7 +167,10 @@ package final class SimulatedNode {
     }
 
     /// The process ends with a message.
-    func failed(_ why: String) { startFailure = why }
+    func failed(_ why: String) {
+        startFailure = why
+        if !mayFail { world.fail("a broker does not stop itself", "broker \(number): \(why)") }
+    }
 
     private func listen(_ port: BootedBroker.Port) {
         ports[port.number] = port
@@ -170,6 +195,7 @@ package final class SimulatedNode {
 
     private func forget() {
         state = .stopped
+        isUp = false
         probe = nil
         booted = nil
         loops = []

@@ -12,6 +12,7 @@ final class QuorumOperator {
     private let network: SimulatedNetwork
     private let port: UInt16
     private var request: [UInt8]?
+    private var changesVoters = false
     private var socket: SocketID?
     private var incoming: [UInt8] = []
     private(set) var asked = 0
@@ -48,20 +49,24 @@ final class QuorumOperator {
         ask(message, at: server)
     }
 
-    private func ask(_ message: some RequestMessage, at server: HostID) {
-        if let socket { network.close(socket) }
-        let header = RequestHeader(
-            apiKey: type(of: message).apiKey, apiVersion: 0, correlationID: Int32(asked), clientID: "operator"
-        )
-        let size = header.size(version: 2) + message.size(version: 0)
-        request = [UInt8](unsafeUninitializedCapacity: 4 + size) { out, count in
-            let room = UnsafeMutableRawBufferPointer(out)
-            var at = 0
-            writeInt32(Int32(size), room, &at)
-            header.write(room, &at, version: 2)
-            message.write(room, &at, version: 0)
-            count = at
+    /// Sends a request and runs the cluster until the response has come. Returns nil if none comes.
+    func call<Request: RequestMessage>(_ message: Request, version: Int16, at server: HostID, in cluster: Cluster) -> Request.Response? {
+        ask(message, version: version, at: server)
+        changesVoters = false
+        cluster.run(forMs: 3000) { socket == nil }
+        guard let length = KafkaFrame.length(incoming) else { return nil }
+        do {
+            return try KafkaFrame.reply(Array(incoming[4..<4 + length]), to: Request.self, version: version).message
+        } catch {
+            world.fail("the protocol is kept", "the operator got a response that cannot be decoded: \(error)")
+            return nil
         }
+    }
+
+    private func ask(_ message: some RequestMessage, version: Int16 = 0, at server: HostID) {
+        if let socket { network.close(socket) }
+        request = KafkaFrame.request(message, version: version, correlationID: Int32(asked), clientID: "operator")
+        changesVoters = true
         asked += 1
         incoming = []
         socket = network.dial(from: Self.host, to: server, port: port)
@@ -79,7 +84,7 @@ final class QuorumOperator {
             else {
                 return
             }
-            answered()
+            if changesVoters { answered() }
             network.close(id)
             socket = nil
         case .connectFailed(let id, _) where id == socket: socket = nil

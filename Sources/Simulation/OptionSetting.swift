@@ -1,0 +1,116 @@
+import SimulatedDisk
+
+/// One `name=value` that overrides what the seed drew, as in `simulate --set voters=3`.
+package struct OptionSetting {
+    private typealias Setter = (inout SimulationOptions, String) -> Void?
+
+    private let setter: Setter
+    private let value: String
+
+    package static var names: [String] { setters.keys.sorted() }
+
+    /// Returns nil for an unknown name or an invalid value. A name with a dot is a broker property.
+    package init?(_ text: String) {
+        let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
+        guard parts.count == 2 else { return nil }
+        let property: Setter = { $0.properties[parts[0]] = $1 }
+        guard let setter = parts[0].contains(".") ? property : Self.setters[parts[0]] else { return nil }
+        var trial = SimulationOptions(seed: 0)
+        guard setter(&trial, parts[1]) != nil else { return nil }
+        self.setter = setter
+        value = parts[1]
+    }
+
+    package func apply(to options: inout SimulationOptions) { _ = setter(&options, value) }
+
+    private static var setters: [String: Setter] {
+        var all: [String: Setter] = [:]
+        all["base"] = { $1 == "minimal" ? $0.minimize() : nil }
+        all["faults"] = { $0.faults.choose(named: $1) ? () : nil }
+        all["voters"] = number(\.voters, min: 1)
+        all["brokers"] = number(\.brokers, min: 1)
+        all["disks"] = number(\.disks, min: 1)
+        all["dataLoops"] = number(\.dataLoops, min: 1)
+        all["preemptOnceIn"] = number(\.preemptOnceIn)
+        all["preemptMaxMs"] = number(\.preemptMaxMs, min: 1)
+        all["inSyncMin"] = number(\.inSyncMin, min: 1)
+        all["initialVersion"] = plain(\.startsAtInitialVersion)
+        all["electionTimeoutMs"] = number(\.electionTimeoutMs, min: 50)
+        all["electionWaitMs"] = number(\.electionWaitMs)
+        all["snapshotBytes"] = number(\.snapshotBytes, min: 1)
+        all["syncUs"] = range(\.syncMicroseconds)
+        all["latencyUs"] = range(\.network.latencyMicroseconds)
+        all["spikeOnceIn"] = number(\.network.spikeOnceIn)
+        all["faultyMs"] = number(\.faultyMs)
+        all["gapMs"] = number(\.faults.gapMs, min: 1)
+        all["durationMaxMs"] = number(\.faults.durationMaxMs, min: 1)
+        all["outages"] = list(\.faults.operations.outages)
+        all["backups"] = list(\.faults.operations.backupLevels)
+        all["loadMs"] = number(\.faults.operations.loadMs)
+        all["startGapMaxMs"] = number(\.faults.operations.startGapMaxMs)
+        all["laggardOnceIn"] = number(\.faults.operations.laggardOnceIn)
+        all["worstOrderOnceIn"] = number(\.faults.operations.worstOrderOnceIn)
+        all["filePrefix"] = plain(\.faults.operations.filePrefix)
+        all["fileSuffix"] = plain(\.faults.operations.fileSuffix)
+        return all.merging(workloadSetters) { first, _ in first }
+    }
+
+    private static var workloadSetters: [String: Setter] {
+        var all: [String: Setter] = [:]
+        all["znodeClients"] = number(\.workload.clients)
+        all["znodePauseMs"] = number(\.workload.pauseMs, min: 1)
+        all["readerOnceIn"] = number(\.workload.readerOnceIn)
+        all["lastingOnceIn"] = number(\.workload.lastingOnceIn)
+        all["ttlNodes"] = number(\.workload.ttlNodes)
+        all["sweepMs"] = number(\.workload.sweepMs, min: 1)
+        all["guarded"] = number(\.workload.guarded)
+        all["kafkaClients"] = number(\.workload.kafka.clients)
+        all["kafkaPauseMs"] = number(\.workload.kafka.pauseMs, min: 1)
+        all["topics"] = number(\.workload.kafka.topics, min: 1)
+        all["replicas"] = number(\.workload.kafka.replicas, min: 1)
+        all["workers"] = number(\.workload.kafka.workers)
+        all["transactors"] = number(\.workload.kafka.transactors)
+        all["classic"] = plain(\.workload.kafka.isClassic)
+        all["idempotent"] = plain(\.workload.kafka.isIdempotent)
+        all["pipelined"] = plain(\.workload.kafka.isPipelined)
+        all["deletes"] = plain(\.workload.kafka.deletes)
+        all["moves"] = plain(\.workload.kafka.moves)
+        return all
+    }
+
+    private static func setter<Value>(
+        _ path: WritableKeyPath<SimulationOptions, Value>, parse: @escaping (String) -> Value?
+    ) -> Setter {
+        { options, text in parse(text).map { options[keyPath: path] = $0 } }
+    }
+
+    private static func plain<Value: LosslessStringConvertible>(
+        _ path: WritableKeyPath<SimulationOptions, Value>
+    ) -> Setter {
+        setter(path) { Value($0) }
+    }
+
+    private static func number<Value: FixedWidthInteger>(
+        _ path: WritableKeyPath<SimulationOptions, Value>, min: Value = 0
+    ) -> Setter {
+        setter(path) { Value($0).flatMap { $0 >= min ? $0 : nil } }
+    }
+
+    /// `A..B`
+    private static func range(_ path: WritableKeyPath<SimulationOptions, ClosedRange<Int64>>) -> Setter {
+        setter(path) { text in
+            let bounds = text.split(separator: ".").compactMap { Int64($0) }
+            return bounds.count == 2 && 0 <= bounds[0] && bounds[0] <= bounds[1] ? bounds[0]...bounds[1] : nil
+        }
+    }
+
+    private static func list<Value: RawRepresentable<String>>(
+        _ path: WritableKeyPath<SimulationOptions, [Value]>
+    ) -> Setter {
+        setter(path) { text in
+            let names = text.split(separator: ",", omittingEmptySubsequences: false)
+            let values = names.compactMap { Value(rawValue: String($0)) }
+            return values.count == names.count ? values : nil
+        }
+    }
+}
