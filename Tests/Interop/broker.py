@@ -144,6 +144,7 @@ class Broker(Process):
     def __init__(self, directory: Path, overrides: dict | None = None, log_dirs: list | None = None):
         super().__init__(directory)
         self.log_dirs = [Path(d) for d in (log_dirs or [self.directory / "data"])]
+        self.program = binary()
         self.port = free_port()
         self.http_port = free_port()
         self.ready: dict[str, str] = {}
@@ -170,7 +171,7 @@ class Broker(Process):
         with open(self.log_path, "ab") as log:
             log.write(f"--- start {time.strftime('%H:%M:%S')}\n".encode())
             self.process = subprocess.Popen(
-                [*self.prefix, binary(), "start", str(file)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+                [*self.prefix, self.program, "start", str(file)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
 
     def write_properties(self) -> Path:
         file = self.directory / "broker.properties"
@@ -215,12 +216,13 @@ class Broker(Process):
         raise AssertionError(f"no directory of {topic}-{partition} in {self.log_dirs}")
 
 
-def needletail(*arguments: str, stdin: bytes | str | None = None, timeout: float = 30.0) -> subprocess.CompletedProcess:
+def needletail(*arguments: str, stdin: bytes | str | None = None, timeout: float = 30.0,
+               program: str | None = None) -> subprocess.CompletedProcess:
     """Runs the tool as a user would and returns exit code and text."""
     if isinstance(stdin, str):
         stdin = stdin.encode()
     done = subprocess.run(
-        [binary(), *map(str, arguments)], input=stdin if stdin is not None else b"", capture_output=True, timeout=timeout)
+        [program or binary(), *map(str, arguments)], input=stdin if stdin is not None else b"", capture_output=True, timeout=timeout)
     done.stdout = done.stdout.decode(errors="surrogateescape")
     done.stderr = done.stderr.decode(errors="surrogateescape")
     return done

@@ -15,6 +15,7 @@ from confluent_kafka.admin import AdminClient
 from kafka.admin import KafkaAdminClient
 
 from broker import ROOT, Broker, binary
+from cluster import Cluster
 from coordination import client, connected, stopped
 from ensemble import SUPER_DIGEST, Ensemble, is_reference
 
@@ -176,6 +177,26 @@ def make_ensemble(tmp_path):
         ensemble.close()
         _ensembles.remove(ensemble)
         shutil.rmtree(ensemble.directory, ignore_errors=True)
+
+
+@pytest.fixture
+def new_cluster(tmp_path):
+    """Clusters for operator procedures, not yet started: `new_cluster(properties={...}).start()`. Killed at the end."""
+    if is_reference():
+        pytest.skip("ZooKeeper has no brokers")
+    made = []
+
+    def make(count: int = 3, properties: dict | None = None) -> Cluster:
+        made.append(Cluster(tmp_path / f"cluster{len(made) + 1}", count, properties))
+        _ensembles.append(made[-1])
+        return made[-1]
+
+    yield make
+    for cluster in made:
+        cluster.close()
+        _ensembles.remove(cluster)
+        for server in cluster.servers:
+            server.wipe()
 
 
 @pytest.fixture

@@ -1,0 +1,183 @@
+"""Writes the data directories in StoredData/, which test_stored_data.py opens with the current binary.
+
+    .venv/bin/python Tests/Interop/stored_data.py BINARY RELEASE [--brokers 3] [--basic]
+
+This writes one archive after a clean stop and one after kill -9. Add archives for each release that changes a
+format, and never rewrite those of an earlier release. Each has a manifest.json that lists its expected contents.
+"""
+
+import argparse
+import json
+import tarfile
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+from kazoo.security import make_acl
+
+from administration import result
+from broker import eventually
+from cluster import Cluster, write_snapshot
+from coordination import client
+
+ARCHIVES = Path(__file__).with_name("StoredData")
+# Brokers dial the addresses in their metadata log. These ports are below the range of other tests' brokers.
+RECORDED_PORTS = range(11900, 11912)
+# The archives age, so nothing that the test expects may expire.
+NO_EXPIRY = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1}
+TIMESTAMP = 1_700_000_000_000
+
+
+def records_of(cluster: Cluster, topic: str) -> list[list[Any]]:
+    """Partition, offset, timestamp, key, value and headers of each committed record, as JSON values."""
+    return [
+        [index, m.offset(), m.timestamp()[1], repr(m.key()), repr(m.value()), repr(m.headers())]
+        for index, messages in cluster.read(topic).items()
+        for m in messages
+    ]
+
+
+def table_of(cluster: Cluster, topic: str) -> dict[str, str]:
+    """The last value of each key that is not deleted. Further compaction does not change it."""
+    latest = {key: value for _, _, _, key, value, _ in records_of(cluster, topic)}
+    return {key: value for key, value in latest.items() if value != "None"}
+
+
+def znodes_of(hosts: str) -> dict[str, list[Any]]:
+    """Data, stat and ACL of each znode under /stored."""
+    with client(hosts) as znodes:
+        znodes.sync("/stored")
+        found = {}
+        for name in znodes.get_children("/stored"):
+            data, stat = znodes.get(f"/stored/{name}")
+            acl = [[entry.perms, *entry.id] for entry in znodes.get_acls(f"/stored/{name}")[0]]
+            found[name] = [repr(data), list(stat), acl]
+        return found
+
+
+def write_records(cluster: Cluster, topic: str) -> None:
+    for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
+        producer = Producer(cluster.client_config({"enable.idempotence": True, "compression.type": codec}))
+        for n in range(12):
+            value, partition = f"value {n} " * 5, n % len(cluster.servers)
+            producer.produce(topic, value, f"key {n}", partition, timestamp=TIMESTAMP + n, headers={"codec": codec})
+        assert producer.flush(30) == 0
+
+
+def write_znodes(cluster: Cluster, prefix: str) -> None:
+    with client(cluster.hosts) as znodes:
+        znodes.create(f"{prefix}-changed", b"first", makepath=True)
+        znodes.set(f"{prefix}-changed", b"second")
+        znodes.create(f"{prefix}-sequence-", sequence=True)
+        znodes.create(f"{prefix}-read-only", b"\x00\xff", acl=[make_acl("world", "anyone", read=True)])
+        znodes.delete(znodes.create(f"{prefix}-deleted"))
+
+
+def write_compacted(cluster: Cluster) -> None:
+    producer = Producer(cluster.client_config())
+    for n in range(40):
+        producer.produce("compacted", None if n == 39 else f"value {n}", f"key {n % 5}", 0)
+
+    def is_compacted() -> bool:
+        producer.produce("compacted", "closes the segment", "filler", 0)
+        assert producer.flush(30) == 0
+        return records_of(cluster, "compacted")[0][1] > 0
+
+    eventually(is_compacted, 30, 0.3, "compaction")
+
+
+def write_transactions(cluster: Cluster) -> None:
+    """Commits two transactions, aborts one between them, and leaves one open."""
+    producer = Producer(cluster.client_config({"transactional.id": "stored"}))
+    producer.init_transactions(30)
+    with Consumer(cluster.client_config({"group.id": "in-transaction"})) as consumer:
+        for number, outcome in enumerate(["committed", "aborted", "committed", "open"]):
+            producer.begin_transaction()
+            for partition in range(len(cluster.servers)):
+                producer.produce("transactions", outcome, partition=partition)
+            offsets = [TopicPartition("records", 0, number)]
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 30)
+            assert producer.flush(30) == 0
+            if outcome == "committed":
+                producer.commit_transaction(30)
+            elif outcome == "aborted":
+                producer.abort_transaction(30)
+
+
+def populate(cluster: Cluster, basic: bool) -> dict[str, Any]:
+    """Fills the cluster, and returns the manifest."""
+    configs = {"records": {"max.message.bytes": "500000"}, "trimmed": {}}
+    if not basic:
+        compacted = {"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01"}
+        configs |= {"transactions": {}, "compacted": compacted}
+    for topic, config in configs.items():
+        cluster.create(topic, config=config)
+    write_records(cluster, "trimmed")
+    write_znodes(cluster, "/stored/in-snapshot")
+    for server in cluster.servers:
+        write_snapshot(server)
+    write_znodes(cluster, "/stored/in-log")
+    cluster.create("deleted")
+    admin = AdminClient(cluster.client_config())
+    result(admin.delete_topics(["deleted"]))
+    result(admin.delete_records([TopicPartition("trimmed", 0, 12)]))
+    # A second leader epoch, and checkpoint files that are older than the logs.
+    cluster.stop()
+    cluster.start().wait_in_sync()
+    write_records(cluster, "records")
+    if not basic:
+        write_compacted(cluster)
+        cluster.commit("readers", "records", 7)
+        write_transactions(cluster)
+    cluster.wait_in_sync()
+    return {
+        "brokers": len(cluster.servers),
+        "configs": configs,
+        "records": {topic: records_of(cluster, topic) for topic in configs if topic != "compacted"},
+        "tables": {} if basic else {"compacted": table_of(cluster, "compacted")},
+        "offsets": {} if basic else {"readers": 7, "in-transaction": 2},
+        "znodes": znodes_of(cluster.hosts),
+    }
+
+
+def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    member.uid = member.gid = 0
+    member.uname = member.gname = ""
+    return member
+
+
+def write_archive(archive: Path, program: Path, brokers: int, basic: bool, clean: bool) -> None:
+    with tempfile.TemporaryDirectory(prefix="needletail-stored-", dir="/tmp") as directory:
+        cluster = Cluster(Path(directory), brokers, NO_EXPIRY | {"log.cleaner.backoff.ms": 200})
+        ports = iter(RECORDED_PORTS)
+        cluster.change_ports(lambda: next(ports))
+        for server in cluster.servers:
+            server.program = str(program.resolve())
+        try:
+            manifest = cluster.directory / "manifest.json"
+            manifest.write_text(json.dumps(populate(cluster.start(), basic)))
+            cluster.stop() if clean else cluster.crash()
+        finally:
+            cluster.close()
+        with tarfile.open(archive, "w:xz") as tar:
+            for path in [manifest, *(server.log_dirs[0] for server in cluster.servers)]:
+                tar.add(path, path.relative_to(directory), filter=without_owner)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("release", help="the binary's version or commit, for the archives' names")
+    parser.add_argument("--brokers", type=int, choices=[1, 3], default=1)
+    parser.add_argument("--basic", action="store_true", help="no groups, transactions or compaction (for f3186a8)")
+    arguments = parser.parse_args()
+    for ending in ("stopped", "killed"):
+        archive = ARCHIVES / f"{arguments.release}-{'single' if arguments.brokers == 1 else 'cluster'}-{ending}.tar.xz"
+        write_archive(archive, arguments.binary, arguments.brokers, arguments.basic, clean=ending == "stopped")
+        print(f"{archive}: {archive.stat().st_size} bytes")
+
+
+if __name__ == "__main__":
+    main()

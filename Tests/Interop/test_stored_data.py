@@ -1,0 +1,73 @@
+"""Data directories written by earlier releases open, and keep their contents through an upgrade."""
+
+import json
+import socket
+import tarfile
+from contextlib import ExitStack
+
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, ConfigResource
+
+from administration import result
+from broker import eventually
+from stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, records_of, table_of, znodes_of
+
+STORED = sorted(ARCHIVES.glob("*.tar.xz"))
+
+
+@pytest.fixture
+def closed_recorded_ports():
+    """Binds the archives' former addresses without listening, which fails if another program serves there."""
+    with ExitStack() as stack:
+        for port in RECORDED_PORTS:
+            holder = stack.enter_context(socket.socket())
+            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            holder.bind(("127.0.0.1", port))
+        yield
+
+
+def check(cluster, manifest):
+    assert {name for name in cluster.topics() if not name.startswith("__")} == manifest["configs"].keys()
+    admin = AdminClient(cluster.client_config())
+    for topic, expected in manifest["configs"].items():
+        found = result(admin.describe_configs([ConfigResource("topic", topic)]))
+        assert {name: found[name].value for name in expected} == expected
+    for topic, expected in manifest["records"].items():
+        assert expected and records_of(cluster, topic) == expected
+    for topic, expected in manifest["tables"].items():
+        assert table_of(cluster, topic) == expected
+    for group, expected in manifest["offsets"].items():
+        assert cluster.committed(group, "records") == expected
+    for server in cluster.servers:
+        assert znodes_of(server.zookeeper) == manifest["znodes"]
+
+
+def test_every_released_format_is_stored():
+    assert {archive.name.split("-")[0] for archive in STORED} >= {"f3186a8", "719c83e"}
+
+
+@pytest.mark.parametrize("archive", STORED, ids=lambda archive: archive.name.removesuffix(".tar.xz"))
+def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cluster, archive):
+    with tarfile.open(archive) as tar:
+        manifest = json.load(tar.extractfile("manifest.json"))
+        cluster = new_cluster(manifest["brokers"], NO_EXPIRY)
+        tar.extractall(cluster.directory)
+    cluster.formatted = True
+    cluster.start().wait_in_sync()
+    assert cluster.metadata_version() == 1
+    if "transactions" in manifest["records"]:
+        # Aborts the open transaction, unless its timeout already did.
+        Producer(cluster.client_config({"transactional.id": "stored"})).init_transactions(30)
+    check(cluster, manifest)
+
+    cluster.finalize()
+    cluster.crash()
+    cluster.start().wait_in_sync()
+    assert cluster.metadata_version() == 2
+    check(cluster, manifest)
+
+    # A transaction that was still open would hide this record.
+    topic = "transactions" if "transactions" in manifest["records"] else "records"
+    cluster.write(topic, {0: [b"after the upgrade"]})
+    eventually(lambda: cluster.values(topic)[0][-1] == b"after the upgrade", what="the new record")
