@@ -278,7 +278,7 @@ def test_a_voter_whose_snapshot_rotted_gets_the_others_and_votes_again(trio):
     data[len(data) // 2] ^= 1
     file.write_bytes(data)
     rotten.start()
-    assert "has no vote" in rotten.log()
+    assert "vote is provisional" in rotten.log()
     eventually(lambda: snapshots(rotten), 10, what="a sound snapshot")
     with client(rotten.zookeeper) as python:
         python.sync("/")

@@ -1,0 +1,175 @@
+"""One broker's storage is lost or rolled back during an outage. The cluster loses nothing, and repairs it."""
+
+import os
+import shutil
+import time
+
+import pytest
+
+import volumes
+from broker import eventually
+from cluster import SHORT_WAITS, logged, metric, refused_start
+from contents import Contents
+from runbooks import wait_for_full_health
+from segments import segment_files
+
+TRUNCATED = "broker_committed_records_truncated_total"
+
+
+def start_with_one_late(cluster, late):
+    """The others run for longer than all of SHORT_WAITS and an election timeout."""
+    for server in cluster.servers:
+        if server is not late:
+            server.launch()
+    time.sleep(3)
+    late.launch()
+    for server in cluster.servers:
+        server.wait_ready(40)
+
+
+def check_repaired(cluster, contents):
+    contents.check()
+    wait_for_full_health(cluster)
+    assert [metric(server, TRUNCATED) for server in cluster.servers] == [0, 0, 0]
+
+
+def test_an_empty_volume_with_the_original_format_command_loses_nothing(new_cluster):
+    cluster = new_cluster(properties=SHORT_WAITS).start()
+    contents = Contents(cluster)
+    late, _, wiped = cluster.servers
+    cluster.crash()
+    wiped.wipe()
+    cluster.format()
+    start_with_one_late(cluster, late)
+    check_repaired(cluster, contents)
+
+
+@pytest.mark.parametrize(("is_live", "min_in_sync"), [(False, 2), (True, 2), (True, 1)])
+def test_a_restored_and_a_lagging_broker_wait_for_the_one_that_has_everything(new_cluster, is_live, min_in_sync):
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": min_in_sync}).start()
+    contents = Contents(cluster)
+    restored, (lagging, late) = cluster.leader(), cluster.followers()
+    if not is_live:
+        restored.stop()
+    backup = volumes.back_up(restored)
+    cluster.start().wait_in_sync()
+    lagging.kill()
+    cluster.wait_in_sync()
+    contents.add_round()
+    cluster.crash()
+    volumes.restore(restored, backup)
+    start_with_one_late(cluster, late)
+    check_repaired(cluster, contents)
+
+
+def test_the_last_broker_to_stop_may_be_restored_from_a_backup(new_cluster):
+    """With min.insync.replicas=1 the ISR shrinks as the brokers stop, and there is no ELR."""
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
+    contents = Contents(cluster)
+    restored, others = cluster.leader(), cluster.followers()
+    backup = volumes.back_up(restored)
+    contents.add_round()
+    for server in others:
+        assert server.stop(30) == 0
+    restored.kill()
+    volumes.restore(restored, backup)
+    cluster.start()
+    check_repaired(cluster, contents)
+
+
+@pytest.mark.parametrize("min_in_sync", [1, 2])
+def test_a_block_level_rollback_to_a_live_snapshot_loses_nothing(new_cluster, min_in_sync):
+    """Nothing on the volume shows the rollback; only a comparison with the other replicas does."""
+    cluster = new_cluster(properties={"min.insync.replicas": min_in_sync}).start()
+    contents = Contents(cluster)
+    restored, late = cluster.leader(), cluster.followers()[0]
+    backup = volumes.back_up(restored)
+    contents.add_round()
+    cluster.crash()
+    volumes.roll_back(restored, backup)
+    start_with_one_late(cluster, late)
+    check_repaired(cluster, contents)
+
+
+def test_another_brokers_volume_is_refused_and_is_not_trusted_when_relabelled(new_cluster):
+    cluster = new_cluster(properties=SHORT_WAITS).start()
+    contents = Contents(cluster)
+    source, _, victim = cluster.servers
+    backup = volumes.back_up(source)
+    contents.add_round()
+    cluster.crash()
+    data = victim.log_dirs[0]
+    identity = (data / "meta.properties").read_text()
+    volumes.restore(victim, backup)
+    before = volumes.fingerprint(data)
+    assert "node.id" in refused_start(victim)
+    assert volumes.fingerprint(data) == before
+
+    (data / "meta.properties").write_text(identity)
+    cluster.start()
+    check_repaired(cluster, contents)
+
+
+def halve(path):
+    os.truncate(path, len(path.read_bytes().rstrip(b"\0")) // 2)
+
+
+def remove_segments(data):
+    """The first, a middle and the last segment, each of another partition."""
+    for partition, position in enumerate([0, 1, -1]):
+        segments = segment_files(data / f"records-{partition}")
+        assert len(segments) >= 3
+        for path in segments[position].parent.glob(segments[position].stem + ".*"):
+            path.unlink()
+
+
+def shorten_all_logs(data):
+    for path in data.glob("*/*.log"):
+        halve(path)
+
+
+def remove_journal_and_checkpoints(data):
+    for path in [*data.glob("journal-*"), *data.glob("*checkpoint*"), data / "__cluster_metadata-0/quorum-state"]:
+        path.unlink()
+    for directory in data.glob("records-*"):
+        halve(segment_files(directory)[-1])
+
+
+def remove_metadata_log(data):
+    shutil.rmtree(data / "__cluster_metadata-0")
+
+
+@pytest.mark.parametrize("outage", ["stop", "crash"])
+def test_missing_and_shortened_files_are_repaired_from_the_other_brokers(new_cluster, outage):
+    cluster = new_cluster(properties=SHORT_WAITS).start()
+    contents = Contents(cluster, {"segment.bytes": str(1 << 20)}, padding=45_000)
+    damages = [remove_segments, shorten_all_logs, remove_journal_and_checkpoints, remove_metadata_log]
+    for damage in damages if outage == "crash" else damages[:2]:
+        print(damage.__name__)
+        victim = cluster.leader()
+        getattr(cluster, outage)()
+        damage(victim.log_dirs[0])
+        cluster.start()
+        contents.check()
+        wait_for_full_health(cluster)
+
+
+def test_truncation_after_an_unclean_election_is_logged_counted_and_saved(new_cluster):
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
+    complete, stale = cluster.followers()
+    cluster.create("pair", [[complete.number, stale.number]])
+    cluster.write("pair", {0: [b"kept"] * 10})
+    stale.stop()
+    cluster.write("pair", {0: [b"given up"] * 15})
+    complete.stop()
+    stale.start(40)
+    eventually(lambda: cluster.topics(stale)["pair"][0].leader == -1, what="no leader")
+    assert "--unclean" in cluster.tool("cluster", "status", code=1)
+    cluster.tool("topic", "elect", "pair", "--unclean")
+    cluster.start().wait_in_sync()
+
+    assert cluster.values("pair") == {0: [b"kept"] * 10}
+    assert logged(complete, "error", "Truncated committed", "topic=pair", "from.offset=25", "to.offset=10")
+    eventually(lambda: metric(complete, TRUNCATED) == 15, what="15 truncated records in the metric")
+    saved = b"".join(path.read_bytes() for path in complete.log_dirs[0].glob("pair-0*-truncated/*.log"))
+    assert saved.count(b"given up") == 15
