@@ -16,6 +16,9 @@ extension SettingsReader {
         }
         quorum.places = places(of: me, listener)
         quorum.electionTimeoutMs = Int64(int("controller.quorum.election.timeout.ms"))
+        quorum.restartWaitMs = Int64(int("controller.quorum.restart.wait.ms"))
+        quorum.trustsLocalLog = isOn("controller.quorum.trust.local.log")
+        quorum.electionWaitMs = Int64(int("leader.election.wait.ms"))
         quorum.brokerSessionMs = Int64(int("broker.session.timeout.ms"))
         let balance = min(Int64(int("leader.imbalance.check.interval.seconds")), 1 << 30) * 1000
         quorum.leaderBalanceMs = isOn("auto.leader.rebalance.enable") ? balance : 0

@@ -37,6 +37,9 @@ extension ConfigCatalogue {
             "log.dir.throttle.free.bytes", .long, "1073741824", .atLeast(0), .medium,
             does: "Ours: below so much free space on a directory's disk, producers are slowed down.")
         add(
+            "log.truncated.retention.ms", .long, "604800000", .atLeast(0), .medium,
+            does: "Ours: how long a replica keeps the copy of committed records that it had to truncate.")
+        add(
             "log.scrub.interval.ms", .long, "604800000", .atLeast(0), .medium,
             does: "Ours: how often all logs are read through, at 4 MiB a second, so that what has rotted on a disk is found and put back from "
                 + "other replicas. 0: never.")

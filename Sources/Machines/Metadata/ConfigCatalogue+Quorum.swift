@@ -26,6 +26,18 @@ extension ConfigCatalogue {
                 "How long, and by chance up to twice as long, a voter hears nothing of a leader before it stands for "
                 + "election.")
         add(
+            "controller.quorum.restart.wait.ms", .int, "3000", .atLeast(0), .medium,
+            does: "Ours: how long a restarted voter waits for more than a bare majority before it elects a leader, in case its "
+                + "storage was rolled back.")
+        add(
+            "controller.quorum.trust.local.log", .boolean, "false", .any, .low,
+            does: "Ours: lets a voter whose metadata log is empty, restored or damaged cast a full vote. This can lose committed "
+                + "metadata; set it for one start only.")
+        add(
+            "leader.election.wait.ms", .int, "5000", .atLeast(0), .medium,
+            does: "Ours: how long the controller waits for other replicas to report their logs before it elects a restarted "
+                + "replica as the leader of a leaderless partition.")
+        add(
             "broker.heartbeat.interval.ms", .int, "2000", .atLeast(1), .medium,
             does: "How often a broker tells that it is there.")
         add(
