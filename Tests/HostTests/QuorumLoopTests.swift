@@ -75,15 +75,15 @@ import Vocabulary
     }
 
     @Test func `a dial that cannot even begin fails in the loop's next turn`() throws {
-        let quorum = try TestQuorum()
-        quorum.dial("255.255.255.255", 9)
-        #expect(eventually { quorum.shared.failed.withLock { $0.first } }.hasPrefix("7 255.255.255.255: "))
+        let quorum = try TestQuorum(resolver: ResolverPool { _ in .success(["unparsable"]) })
+        quorum.dial("peer.invalid", 9)
+        #expect(eventually { quorum.shared.failed.withLock { $0.first } }.hasPrefix("7 unparsable: "))
     }
 
     @Test func `a host without addresses fails the dial`() throws {
-        let quorum = try TestQuorum()
+        let quorum = try TestQuorum(resolver: ResolverPool { _ in .failure(.init(reason: "no such name", isTemporary: false)) })
         quorum.dial("no-such-host.invalid", 9)
-        #expect(eventually { quorum.shared.failed.withLock { $0.first } }.hasPrefix("7 "))
+        #expect(eventually { quorum.shared.failed.withLock { $0.first } } == "7 cannot resolve no-such-host.invalid: no such name")
         // Others are dialed as before.
         let peer = try TestServer(loops: 1)
         quorum.dial("127.0.0.1", peer.port)

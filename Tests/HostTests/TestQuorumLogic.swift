@@ -119,8 +119,12 @@ final class TestQuorum {
     let reactor: Reactor
     private var isStopped = false
 
-    init(idleMs: Int64 = 600_000, ownLimits: ConnectionLimits? = nil, greetingMs: Int64? = nil) throws {
+    init(
+        idleMs: Int64 = 600_000, ownLimits: ConnectionLimits? = nil, greetingMs: Int64? = nil, resolver: ResolverPool? = nil,
+        lookupMs: Int64 = 30_000
+    ) throws {
         var settings = ReactorSettings()
+        (settings.resolver, settings.lookupMs) = (resolver, lookupMs)
         settings.lookNanoseconds = 20_000_000
         settings.idleNanoseconds = idleMs * 1_000_000
         var quorum = try OpenListener.open(

@@ -18,7 +18,7 @@ package enum LoopEffect: Sendable {
 }
 
 /// A connection to make. The loop that asked gets one answer, unless it ends first: it was made, or why not, two seconds
-/// later at most.
+/// after its host name was resolved at most. The lookup may take 30 seconds.
 package struct Dial: Sendable, Equatable {
     /// The logic's own mark, given back with the answer.
     package let token: UInt64

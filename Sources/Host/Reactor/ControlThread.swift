@@ -1,4 +1,5 @@
 import Loops
+import Synchronization
 import Vocabulary
 
 /// Runs the control loop: the controller, the metadata log and the maintenance, so that busy data loops never
@@ -20,6 +21,7 @@ struct ControlThread {
             context.control.drain(into: &inbox)
             for message in inbox { logic.deliver(message, now: SystemClock.now()) }
             wake = logic.advance(to: SystemClock.now())
+            context.controlRanAt.store(SystemClock.instant().nanoseconds, ordering: .releasing)
             context.run(logic.takeOutbound())
         }
         context.control.drain(into: &inbox)

@@ -14,20 +14,28 @@ struct DialTable {
         }
 
         let dial: Dial
-        /// When it fails, whatever is under way.
-        let deadline: Instant
+        /// The end of the wait for DNS, and then of the time for connecting.
+        var deadline: Instant
         var stage = Stage.resolving
         /// Those not tried yet.
         var addresses: [String] = []
         /// When to stop trying the address in hand.
         var due: Instant
         /// Why the last address failed.
-        var reason = "its name was not resolved in time"
+        var reason: String
+        /// The lookup has not finished; any addresses are from the previous DNS answer.
+        var awaitsLookup = false
         var isRefused = false
     }
 
     private(set) var entries: [UInt32: Entry] = [:]
     private var last: UInt32 = 0
+    /// Connections to an address from a previous DNS answer, until their dial's lookup finishes.
+    private var unconfirmed: [UInt32: (key: ConnectionKey, address: String)] = [:]
+
+    mutating func addUnconfirmed(_ number: UInt32, _ key: ConnectionKey, address: String) { unconfirmed[number] = (key, address) }
+
+    mutating func takeUnconfirmed(_ number: UInt32) -> (key: ConnectionKey, address: String)? { unconfirmed.removeValue(forKey: number) }
 
     subscript(number: UInt32) -> Entry? {
         get { entries[number] }
@@ -37,7 +45,7 @@ struct DialTable {
     /// - Returns: its number, which no other dial under way has.
     mutating func begin(_ dial: Dial, deadline: Instant) -> UInt32 {
         repeat { last &+= 1 } while entries[last] != nil
-        entries[last] = Entry(dial: dial, deadline: deadline, due: deadline)
+        entries[last] = Entry(dial: dial, deadline: deadline, due: deadline, reason: ResolverPool.Failure.timedOut.message(for: dial.host))
         return last
     }
 

@@ -18,6 +18,10 @@ package struct ReactorSettings: Sendable {
     package var requestMemoryBytes = 256 << 20
     /// How often a loop looks whether the frames under way arrive.
     package var lookNanoseconds: Int64 = 3_000_000_000
+    /// How long a dial waits for DNS.
+    package var lookupMs: Int64 = 30_000
+    /// Nil: the system's resolver.
+    package var resolver: ResolverPool?
 
     package init() {}
 }
@@ -37,6 +41,9 @@ final class LoopContext: Sendable {
     let resolverPool: ResolverPool
     let logger: Logger
     let gate = StartGate()
+    /// When these loops last advanced their timers, in nanoseconds of the monotonic clock.
+    let controlRanAt = Atomic(SystemClock.instant().nanoseconds)
+    let quorumRanAt = Atomic(SystemClock.instant().nanoseconds)
     /// Puts a message in its loop's mailbox.
     let post: @Sendable (Mail) -> Void
 
@@ -55,7 +62,7 @@ final class LoopContext: Sendable {
         self.post = post
         workPool = WorkPool { request in post(Mail(worked: request.work, to: request.loop)) }
         pagePool = PagePool()
-        resolverPool = ResolverPool()
+        resolverPool = settings.resolver ?? ResolverPool(logger: logger)
         var pools: [ObjectIdentifier: SyncPool<SyncRequest>] = [:]
         for disk in disks { pools[ObjectIdentifier(disk)] = SyncPool(disk: disk, observe: observeSync, together: SyncRequest.targetsSynced) }
         syncPools = pools

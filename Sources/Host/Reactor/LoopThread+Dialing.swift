@@ -6,26 +6,57 @@ import Vocabulary
 /// Connections that this loop makes: the host's name resolved off the loop, then its addresses tried one
 /// after the other, without waiting.
 extension LoopThread {
-    /// From the effect to the answer.
+    /// The connect timeout, which starts when the addresses are known.
     private static var dialNanoseconds: Int64 { 2_000_000_000 }
     /// A peer that was dialed is given up after so long without a sign of it.
     private static var deadPeerMs: Int32 { 10_000 }
 
     func beginToDial(_ dial: Dial) {
         if isFinishing { return }
-        let deadline = Instant(nanoseconds: now.instant.nanoseconds + Self.dialNanoseconds)
+        let deadline = now.instant.adding(milliseconds: settings.lookupMs)
         let number = dials.begin(dial, deadline: deadline)
-        if nt_is_numeric_address(dial.host) != 0 { return resolved(number, .success([dial.host])) }
         let mailbox = mailbox
-        context.resolverPool.resolve(dial.host, by: deadline) { mailbox.post(.resolved(dial: number, $0)) }
+        switch context.resolverPool.resolve(dial.host, by: deadline, done: { mailbox.post(.resolved(dial: number, $0)) }) {
+        case .resolved(let addresses): connect(number, to: addresses)
+        case .pending(let fallback):
+            dials[number]!.awaitsLookup = true
+            dials[number]!.addresses = fallback
+            if !fallback.isEmpty { dials[number]!.due = now.instant.adding(milliseconds: ResolverPool.fallbackAfterMs) }
+        }
     }
 
-    func resolved(_ number: UInt32, _ addresses: Result<[String], ResolverPool.Failure>) {
-        guard dials[number] != nil else { return }  // It came too late.
-        switch addresses {
-        case .success(let addresses): dials[number]!.addresses = addresses
-        case .failure(let failure): dials[number]!.reason = failure.reason
+    func resolved(_ number: UInt32, _ result: ResolverPool.Addresses) {
+        // The name has moved, and its old address may belong to another broker by now.
+        if let (key, address) = dials.takeUnconfirmed(number), case .success(let addresses) = result,
+            !addresses.contains(address), let connection = connections[key]
+        {
+            drop(connection)
         }
+        guard let entry = dials[number] else { return }  // It came too late.
+        dials[number]!.awaitsLookup = false
+        switch (entry.stage, result) {
+        case (.connecting(let descriptor, let address), .success(let addresses)):
+            if addresses.contains(address) {
+                dials[number]!.addresses.removeAll { !addresses.contains($0) }
+            } else {
+                // Not redialed in place: this turn may still hold an epoll event of the closed socket.
+                close(descriptor)
+                dials[number]!.reason = "\(entry.dial.host) no longer resolves to \(address)"
+                connect(number, to: [])
+            }
+        case (.resolving, .success(let addresses)): connect(number, to: addresses)
+        case (.resolving, .failure(let failure)):
+            dials[number]!.reason = failure.message(for: entry.dial.host)
+            connect(number, to: failure.isTemporary ? entry.addresses : [])
+        case (.connecting, .failure), (.failed, _): break
+        }
+    }
+
+    /// Starts the connect timeout. Without addresses the dial fails.
+    private func connect(_ number: UInt32, to addresses: [String]) {
+        dials[number]!.addresses = addresses
+        dials[number]!.isRefused = false
+        dials[number]!.deadline = Instant(nanoseconds: now.instant.nanoseconds + Self.dialNanoseconds)
         tryNextAddress(number)
     }
 
@@ -50,6 +81,7 @@ extension LoopThread {
         }
         broker.isExemptFromIdle = true
         let connection = insert(descriptor, broker, limits: nil, memory: nil)
+        if entry.awaitsLookup { dials.addUnconfirmed(number, connection.key, address: address) }
         if nt_epoll_modify(epoll, descriptor, connection.interest, connection.key.word) != 0 {
             drop(connection)
         }
@@ -59,6 +91,10 @@ extension LoopThread {
     func advanceDials() {
         for number in dials.due(now.instant) {
             guard var entry = dials[number] else { continue }
+            if case .resolving = entry.stage, !entry.addresses.isEmpty {
+                connect(number, to: entry.addresses)
+                continue
+            }
             if case .connecting(let descriptor, let address) = entry.stage {
                 close(descriptor)
                 entry.reason = "\(address): no answer"

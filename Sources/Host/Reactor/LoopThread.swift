@@ -3,6 +3,7 @@ import Glibc
 import Logging
 import Loops
 import Partitions
+import Synchronization
 import Vocabulary
 
 /// One data loop, or the quorum loop: a thread with its own epoll, receive buffers and connections, around the
@@ -174,6 +175,7 @@ final class LoopThread<Logic: LoopLogic> {
         advanceDials()
         var wake = logic.advance(to: now)
         let wasBusy = settle()
+        if id == .quorum { context.quorumRanAt.store(now.instant.nanoseconds, ordering: .releasing) }
         for key in idle.takeDue(now.instant) {
             if let connection = connections[key] { closeIfIdle(connection) }
         }

@@ -44,6 +44,11 @@ package final class Reactor: Sendable {
     /// Bytes that requests take in memory.
     package var requestBytes: Int { context.memory.taken }
 
+    /// Both the control loop and the quorum loop have run since then.
+    var metadataLoopsRanAt: Instant {
+        Instant(nanoseconds: min(context.controlRanAt.load(ordering: .acquiring), context.quorumRanAt.load(ordering: .acquiring)))
+    }
+
     /// What the control loop says of its start.
     var gate: StartGate { context.gate }
 

@@ -1,87 +1,185 @@
 import CLinux
-import Vocabulary
+import Glibc
+package import Logging
+import Synchronization
+package import Vocabulary
 
-/// Finds the addresses of hosts, off the loops: a look-up may wait many seconds for a name server that is
-/// silent.
+/// Resolves host names off the event loops, because `getaddrinfo` can block for many seconds.
 ///
-/// A few threads, started when there is something to look up, so that a name whose server is silent does not
-/// hold up the others. Who asks gives up after a while; what nobody waits for any more is not looked up.
-final class ResolverPool: Sendable {
-    struct Failure: Error { let reason: String }
+/// Each name has at most one lookup in flight, on its own thread, and all callers share the result. The last
+/// answer is kept as a fallback for when DNS is slow or down (compare RFC 8767).
+package final class ResolverPool: Sendable {
+    package struct Failure: Error, Equatable {
+        package let reason: String
+        /// False when DNS says that the name does not exist: its previous addresses must not be used.
+        package let isTemporary: Bool
 
-    private struct Request {
-        let host: String
+        package init(reason: String, isTemporary: Bool) {
+            self.reason = reason
+            self.isTemporary = isTemporary
+        }
+
+        package static let timedOut = Failure(reason: "the DNS lookup timed out", isTemporary: true)
+
+        package func message(for host: String) -> String { "cannot resolve \(host): \(reason)" }
+    }
+
+    /// Numeric addresses, best first.
+    package typealias Addresses = Result<[String], Failure>
+
+    package enum Resolution: Equatable {
+        case resolved([String])
+        /// A lookup is in flight. `fallback` is the previous answer, or empty.
+        case pending(fallback: [String])
+    }
+
+    private struct Waiter {
         let deadline: Instant
-        let done: @Sendable (Result<[String], Failure>) -> Void
+        let done: @Sendable (Addresses) -> Void
+    }
+
+    private struct Name {
+        var addresses: [String] = []
+        var freshUntil = Instant(nanoseconds: .min)
+        var quietUntil = Instant(nanoseconds: .min)
+        /// Not empty while a lookup is queued or running.
+        var waiters: [Waiter] = []
     }
 
     private struct State {
-        var queue: [Request] = []
-        var idle = 0
+        var names: [String: Name] = [:]
+        var queue: [String] = []
         var threads = 0
-        var isStopping = false
+        var isStopped = false
     }
 
-    private let threadsMax: Int
-    private let lookUp: @Sendable (String) -> Result<[String], Failure>
-    private let state = Monitor(State())
+    /// How long a caller that has a fallback should wait for the current answer.
+    package static let fallbackAfterMs: Int64 = 100
+    private static let threadsMax = 64
+    private static let namesMax = 4096
+    private static let slowMs: Int64 = 2000
+    private static let warningIntervalMs: Int64 = 60_000
 
-    /// - Parameter lookUp: how names are resolved; tests have their own.
-    init(
-        threadsMax: Int = 4,
-        lookUp: @escaping @Sendable (String) -> Result<[String], Failure> = ResolverPool.ask
+    private let freshMs: Int64
+    private let logger: Logger?
+    private let lookUp: @Sendable (String) -> Addresses
+    private let state = Mutex(State())
+
+    /// - Parameters:
+    ///   - freshMs: how long an answer is reused without a lookup. Short, since `getaddrinfo` reports no TTL.
+    ///   - logger: receives warnings about slow and failed lookups.
+    ///   - lookUp: the blocking resolver.
+    package init(
+        freshMs: Int64 = 1000, logger: Logger? = nil,
+        lookUp: @escaping @Sendable (String) -> Addresses = ResolverPool.ask
     ) {
-        self.threadsMax = threadsMax
+        self.freshMs = freshMs
+        self.logger = logger
         self.lookUp = lookUp
     }
 
-    /// `done` is called with the numeric addresses, best first, on a thread of the pool; not at all when it is
-    /// too late.
-    func resolve(
-        _ host: String, by deadline: Instant,
-        done: @escaping @Sendable (Result<[String], Failure>) -> Void
-    ) {
-        state.withLock { state in
-            if state.isStopping { return }
-            state.queue.append(Request(host: host, deadline: deadline, done: done))
-            if state.idle < state.queue.count, state.threads < threadsMax {
-                HostThread("resolver-\(state.threads)") { [self] in run() }.detach()
-                state.threads += 1
-            }
+    /// If the result is `pending`, `done` is called once, on any thread, unless the pool is stopped first.
+    /// Callers keep their own timer: `deadline` only lets the pool release the waiters of a hung lookup.
+    package func resolve(_ host: String, by deadline: Instant, done: @escaping @Sendable (Addresses) -> Void)
+        -> Resolution
+    {
+        if nt_is_numeric_address(host) != 0 { return .resolved([host]) }
+        let now = SystemClock.instant()
+        let (resolution, expired) = state.withLock { state -> (Resolution, [Waiter]) in
+            if state.isStopped { return (.pending(fallback: []), []) }
+            var name = state.names[host] ?? Name()
+            if now < name.freshUntil { return (.resolved(name.addresses), []) }
+            if name.waiters.isEmpty { enqueue(host, in: &state) }
+            let expired = name.waiters.filter { $0.deadline <= now }
+            name.waiters.removeAll { $0.deadline <= now }
+            name.waiters.append(Waiter(deadline: deadline, done: done))
+            state.names[host] = name
+            return (.pending(fallback: name.addresses), expired)
         }
-        state.wakeOne()
+        for waiter in expired { waiter.done(.failure(.timedOut)) }
+        return resolution
     }
 
-    /// Drops what is queued and ends the threads; a look-up that still waits is not waited for.
+    /// Drops all waiters. Running lookups are not waited for.
     func stop() {
         state.withLock { state in
-            state.isStopping = true
-            state.queue.removeAll()
+            state.isStopped = true
+            state.queue = []
+            state.names = [:]
         }
-        state.wakeAll()
+    }
+
+    private func enqueue(_ host: String, in state: inout State) {
+        if state.names.count >= Self.namesMax {
+            state.names = state.names.filter { !$0.value.waiters.isEmpty }
+        }
+        state.queue.append(host)
+        guard state.threads < Self.threadsMax else { return }
+        state.threads += 1
+        HostThread("resolver") { [self] in run() }.detach()
     }
 
     private func run() {
-        while true {
-            state.withLock { $0.idle += 1 }
-            let request = state.wait { state -> Request?? in
-                if state.isStopping { return .some(nil) }
-                guard !state.queue.isEmpty else { return nil }
-                state.idle -= 1
-                return state.queue.removeFirst()
-            }
-            guard let request else { return }
-            if SystemClock.instant() < request.deadline { request.done(lookUp(request.host)) }
+        // The command line may start a lookup before it blocks these signals for its signalfd.
+        var signals = sigset_t()
+        sigaddset(&signals, SIGINT)
+        sigaddset(&signals, SIGTERM)
+        pthread_sigmask(SIG_BLOCK, &signals, nil)
+        while let host = nextHost() {
+            let start = SystemClock.instant()
+            complete(host, lookUp(host), startedAt: start)
         }
     }
 
-    /// Asks the system: files, name servers, as the machine is set up.
-    static func ask(_ host: String) -> Result<[String], Failure> {
+    private func nextHost() -> String? {
+        state.withLock { state in
+            if !state.queue.isEmpty { return state.queue.removeFirst() }
+            state.threads -= 1
+            return nil
+        }
+    }
+
+    private func complete(_ host: String, _ result: Addresses, startedAt start: Instant) {
+        let now = SystemClock.instant()
+        let milliseconds = (now - start) / 1_000_000
+        let (waiters, warns) = state.withLock { state -> ([Waiter], Bool) in
+            guard var name = state.names[host] else { return ([], false) }
+            var warns = now >= name.quietUntil
+            switch result {
+            case .success(let addresses):
+                (name.addresses, name.freshUntil) = (addresses, now.adding(milliseconds: freshMs))
+                if milliseconds < Self.slowMs { warns = false }
+            case .failure(let failure): if !failure.isTemporary { name.addresses = [] }
+            }
+            if warns { name.quietUntil = now.adding(milliseconds: Self.warningIntervalMs) }
+            let waiters = name.waiters
+            name.waiters = []
+            state.names[host] = name
+            return (waiters, warns)
+        }
+        for waiter in waiters { waiter.done(result) }
+        guard warns else { return }
+        switch result {
+        case .success:
+            logger?.warning(
+                "DNS lookup is slow.", metadata: ["host": "\(host)", "duration.ms": "\(milliseconds)"])
+        case .failure(let failure):
+            logger?.warning(
+                "DNS lookup failed.", metadata: ["host": "\(host)", "reason": "\(failure.reason)"])
+        }
+    }
+
+    /// The system's resolver. Blocks.
+    package static func ask(_ host: String) -> Addresses {
         let width = 64
         let capacity = 16
         var found = [CChar](repeating: 0, count: width * capacity)
         let count = nt_resolve_all(host, &found, width, Int32(capacity))
-        guard count > 0 else { return .failure(Failure(reason: String(cString: nt_resolve_error(count)))) }
+        guard count > 0 else {
+            let isTemporary = [EAI_AGAIN, EAI_FAIL, EAI_MEMORY, EAI_SYSTEM].contains(count)
+            return .failure(
+                Failure(reason: String(cString: nt_resolve_error(count)), isTemporary: isTemporary))
+        }
         return .success(
             (0..<Int(count)).map { index in
                 String(

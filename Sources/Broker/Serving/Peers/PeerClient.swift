@@ -54,6 +54,8 @@ struct PeerClient<Question> {
         struct Asked {
             let question: Question
             var deadline: TimerWheel<Due>.Handle
+            /// The time that the caller allowed for the response.
+            let timeoutNanoseconds: Int64
             var isSent = false
         }
 
@@ -117,7 +119,8 @@ struct PeerClient<Question> {
         lanes[name] = lane
         lastNumber += 1
         lane.asked[lastNumber] = Lane.Asked(
-            question: question, deadline: timers.set(deadline, .question(name, lastNumber)))
+            question: question, deadline: timers.set(deadline, .question(name, lastNumber)),
+            timeoutNanoseconds: deadline - now)
         if lane.link?.state == .ready { return send(call, lastNumber, on: lane) }
         lane.queue.append((lastNumber, call))
         if case .idle = lane.state { connect(lane, now: now) }
@@ -191,6 +194,13 @@ struct PeerClient<Question> {
             id: LinkID(Int(token)), endpoint: Endpoint(host: connection.peer, port: 0), clientID: clientID,
             software: Self.softwareName)
         lane.timer = timers.set(now.adding(milliseconds: Self.greetingMs), .lane(lane.name))
+        // A slow DNS lookup must not use up the time for the response: expiry would close the new connection.
+        for (number, _) in lane.queue {
+            let asked = lane.asked[number]!
+            timers.cancel(asked.deadline)
+            lane.asked[number]!.deadline = timers.set(
+                Instant(nanoseconds: now.nanoseconds + asked.timeoutNanoseconds), .question(lane.name, number))
+        }
         write(lane.link!.opened(deadline: .distantFuture), on: lane)
         return true
     }
