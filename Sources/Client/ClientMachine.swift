@@ -12,6 +12,8 @@ package struct LinkID: Hashable, Comparable, Sendable, CustomStringConvertible {
 
 /// What the world tells a client. Bytes come by `receive`, since they are read in place.
 package enum LinkEvent: Equatable, Sendable {
+    /// The host name is still being resolved, which does not count against the connect timeout.
+    case resolving(LinkID)
     case opened(LinkID)
     /// Also when it never opened. The reason is for people: "connection refused".
     case closed(LinkID, reason: String)

@@ -75,6 +75,9 @@ package struct Cluster: Sendable {
 
     // MARK: What the owner asks
 
+    /// Whether a broker has accepted a connection and not yet responded on it.
+    package var isNegotiating: Bool { links.values.contains { $0.state == .negotiating } }
+
     /// Topics whose leaders must be known.
     package mutating func follow(_ names: some Sequence<String>) {
         for name in names where topics.insert(name).inserted { metadata.isWanted = true }
@@ -119,6 +122,10 @@ package struct Cluster: Sendable {
 
     package mutating func step(_ event: LinkEvent, at now: Instant) {
         switch event {
+        case .resolving(let id):
+            guard let owner = owners[id] else { return }
+            peers[owner]?.retryAt = now.adding(milliseconds: settings.connectTimeoutMs)
+            expire(at: now)
         case .opened(let id):
             guard links[id] != nil else { return }
             effects.append(.send(id, links[id]!.opened(deadline: now.adding(milliseconds: greetingMs(on: id)))))

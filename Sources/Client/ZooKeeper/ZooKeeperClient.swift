@@ -54,7 +54,7 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
     struct Connection: Sendable {
         enum Phase: Sendable { case opening, greeting, ready }
         let link: LinkID
-        let startedAt: Instant
+        var startedAt: Instant
         var phase = Phase.opening
         var heardAt: Instant
         var sentAt: Instant
@@ -132,7 +132,8 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
         switch event {
         case .opened(let link) where link == connection?.link: greet(at: now)
         case .closed(let link, let reason) where link == connection?.link: lost(reason, at: now)
-        case .opened, .closed, .woke: break
+        case .resolving(let link) where link == connection?.link: connection!.startedAt = now
+        case .resolving, .opened, .closed, .woke: break
         }
         checkTime(at: now, &effects)
         connect(at: now, &effects)

@@ -10,7 +10,9 @@ struct ConnectionOptions: ParsableArguments {
     var bootstrap = getenv("NEEDLETAIL_BOOTSTRAP").map { String(cString: $0) } ?? "127.0.0.1:9092"
 
     @Option(help: ArgumentHelp("How long one request may take.", valueName: "ms"))
-    var requestTimeout: Int64 = 30_000
+    var requestTimeout: Int64 = ConnectionOptions.defaultTimeoutMs
+
+    static let defaultTimeoutMs: Int64 = 30_000
 
     func validate() throws {
         if Endpoint.list(bootstrap) == nil {
@@ -24,6 +26,7 @@ struct ConnectionOptions: ParsableArguments {
         settings.clientID = clientID
         settings.requestTimeoutMs = requestTimeout
         settings.connectTimeoutMs = min(10_000, requestTimeout)
+        prefetchAddresses(of: settings.bootstrap)
         return settings
     }
 }

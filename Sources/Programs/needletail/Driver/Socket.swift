@@ -7,6 +7,7 @@ final class Socket {
     enum Progress { case done, blocked, failed(String) }
 
     let fd: Int32
+    let host: String
     let inbox = ReceiveBuffer()
     private(set) var isOpen = false
     var isWatchingWrites = true
@@ -19,6 +20,7 @@ final class Socket {
     /// Starts connecting. The host is resolved here, which may block.
     /// - Throws: `SystemError` when there is no such host or no way to it.
     init(host: String, port: Int32) throws(SystemError) {
+        self.host = host
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var list: UnsafeMutablePointer<addrinfo>?

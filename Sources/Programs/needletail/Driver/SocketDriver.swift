@@ -3,6 +3,8 @@ import Client
 import Glibc
 import Vocabulary
 
+private struct Place: Hashable { let machine: Int; let link: LinkID }
+
 /// Runs client machines against real sockets, in the calling thread: one epoll, one turn after the other.
 ///
 /// The machines decide everything; here bytes move and time passes. SIGINT and SIGTERM become `isInterrupted`.
@@ -13,7 +15,10 @@ final class SocketDriver<Machine: ClientMachine> {
     /// Descriptors of the owner that became readable in the last turn.
     private(set) var readable: Set<Int32> = []
 
-    private struct Place: Hashable { let machine: Int; let link: LinkID }
+    /// Whether a connection waits for DNS.
+    var isResolving: Bool { resolver.nextDue != nil }
+
+    private var resolver = LinkResolver<Place>()
     private let epoll: Int32
     private let signals: Int32
     private var sockets: [UInt64: (socket: Socket, place: Place)] = [:]
@@ -29,6 +34,7 @@ final class SocketDriver<Machine: ClientMachine> {
         epoll = nt_epoll_create()
         signals = nt_signalfd([SIGINT, SIGTERM], 2)
         nt_ignore_sigpipe()
+        nt_epoll_add(epoll, resolver.descriptor, NT_READABLE, UInt64(resolver.descriptor))
         if signals >= 0 { nt_epoll_add(epoll, signals, NT_READABLE, UInt64(signals)) }
     }
 
@@ -59,11 +65,12 @@ final class SocketDriver<Machine: ClientMachine> {
     /// Waits for something to happen, at most until `limit`, and deals with it.
     func turn(until limit: Instant = .distantFuture) {
         flush()
-        let due = min(limit, wakes.min() ?? .distantFuture)
+        let due = min(limit, wakes.min() ?? .distantFuture, resolver.nextDue ?? .distantFuture)
         let count = nt_epoll_wait(epoll, &events, 256, timeoutMs(until: due))
         readable = []
         for event in events.prefix(Int(max(0, count))) { happened(event) }
         let time = now()
+        if readable.remove(resolver.descriptor) != nil || resolver.nextDue ?? .distantFuture <= time { advanceLookups() }
         for index in wakes.indices where wakes[index] <= time { step(index, .woke) }
         flush()
     }
@@ -140,26 +147,42 @@ final class SocketDriver<Machine: ClientMachine> {
         for effect in effects {
             switch effect {
             case .connect(let link, let host, let port):
-                connect(Place(machine: index, link: link), host, port)
+                let place = Place(machine: index, link: link)
+                if let addresses = resolver.resolve(Endpoint(host: host, port: port), for: place) { connect(place, addresses, port) }
             case .send(let link, let frame):
                 guard let key = keys[Place(machine: index, link: link)] else { continue }
                 sockets[key]!.socket.enqueue(frame)
                 dirty.append(key)
             case .close(let link):
+                resolver.cancel(Place(machine: index, link: link))
                 if let key = keys[Place(machine: index, link: link)] { drop(key) }
             case .wake(let at): wakes[index] = min(wakes[index], at)
             }
         }
     }
 
-    private func connect(_ place: Place, _ host: String, _ port: Int32) {
+    private func advanceLookups() {
+        for (place, event) in resolver.takeEvents() {
+            switch event {
+            case .connect(let addresses, let port): connect(place, addresses, port)
+            case .stillResolving: step(place.machine, .resolving(place.link))
+            case .failed(let reason): step(place.machine, .closed(place.link, reason: reason))
+            case .refreshed(let addresses):
+                guard let key = keys[place], !addresses.contains(sockets[key]!.socket.host) else { continue }
+                lost(key, "the host name resolves to another address now")
+            }
+        }
+    }
+
+    private func connect(_ place: Place, _ addresses: [String], _ port: Int32) {
         do throws(SystemError) {
-            let socket = try Socket(host: host, port: port)
+            let socket = try Socket(host: addresses[0], port: port)
             lastKey += 1
             sockets[lastKey] = (socket, place)
             keys[place] = lastKey
             nt_epoll_add(epoll, socket.fd, NT_READABLE | NT_WRITABLE, lastKey)
         } catch {
+            if addresses.count > 1 { return connect(place, Array(addresses.dropFirst()), port) }
             step(place.machine, .closed(place.link, reason: "\(error)"))
         }
     }

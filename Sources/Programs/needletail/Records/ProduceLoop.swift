@@ -85,8 +85,10 @@ final class ProduceLoop {
 
     private func waitForTopic() throws {
         driver.with(0) { client, _ in client.follow(topic) }
-        let limit = now().adding(milliseconds: Self.placeTimeoutMs)
+        var limit = now().adding(milliseconds: Self.placeTimeoutMs)
+        let lookupLimit = now().adding(milliseconds: driver.machines[0].cluster.settings.requestTimeoutMs)
         while true {
+            if driver.isResolving, now() < lookupLimit { limit = now().adding(milliseconds: Self.placeTimeoutMs) }
             let cluster = driver.machines[0].cluster
             if let topic = cluster.view.topics[topic], topic.error == .none, !topic.partitions.isEmpty {
                 break

@@ -43,6 +43,7 @@ struct ZnodeOptions: ParsableArguments {
         settings.acceptsReadOnly = allowReadOnly
         settings.identities = auth.map(\.request)
         settings.seed = UInt64(truncatingIfNeeded: Int(getpid()) &* 1_000_003 &+ index)
+        prefetchAddresses(of: settings.address.servers)
         return settings
     }
 }

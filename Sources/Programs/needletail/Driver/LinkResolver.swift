@@ -1,0 +1,98 @@
+import CLinux
+import Client
+import Glibc
+import Host
+import Synchronization
+import Vocabulary
+
+/// Shared by all drivers, so that a command waits for a slow name only once.
+private let pool = ResolverPool()
+private let lookupMaxMs: Int64 = 20_000
+
+/// Starts resolving alternative servers together, so that their lookup times do not add up on failover.
+func prefetchAddresses(of servers: [Endpoint]) {
+    for server in servers where servers.count > 1 { _ = pool.resolve(server.host, by: now()) { _ in } }
+}
+
+/// Resolves the hosts of a driver's connections without blocking its other connections.
+struct LinkResolver<Key: Hashable & Sendable> {
+    enum Event {
+        case connect(addresses: [String], port: Int32)
+        case stillResolving
+        case failed(String)
+        /// The current answer, for a connection that was opened with the previous one.
+        case refreshed([String])
+    }
+
+    private struct Lookup {
+        let endpoint: Endpoint
+        let fallback: [String]
+        let deadline: Instant
+        /// Nil once the fallback is in use.
+        var due: Instant?
+    }
+
+    private final class Inbox: Sendable {
+        let descriptor = nt_eventfd()
+        let results = Mutex<[Key: ResolverPool.Addresses]>([:])
+
+        deinit { close(descriptor) }
+    }
+
+    private let inbox = Inbox()
+    private var lookups: [Key: Lookup] = [:]
+
+    /// Becomes readable when a lookup has finished.
+    var descriptor: Int32 { inbox.descriptor }
+    /// When to call `takeEvents` at the latest; nil when no connection waits for a lookup.
+    var nextDue: Instant? { lookups.values.compactMap(\.due).min() }
+
+    /// - Returns: the addresses if they are known; otherwise events follow.
+    mutating func resolve(_ endpoint: Endpoint, for key: Key) -> [String]? {
+        let deadline = now().adding(milliseconds: lookupMaxMs)
+        let resolution = pool.resolve(endpoint.host, by: deadline) { [inbox] result in
+            inbox.results.withLock { $0[key] = result }
+            var one: UInt64 = 1
+            _ = write(inbox.descriptor, &one, 8)
+        }
+        switch resolution {
+        case .resolved(let addresses): return addresses
+        case .pending(let fallback):
+            let due = now().adding(milliseconds: ResolverPool.fallbackAfterMs)
+            lookups[key] = Lookup(endpoint: endpoint, fallback: fallback, deadline: deadline, due: due)
+            return nil
+        }
+    }
+
+    mutating func cancel(_ key: Key) { lookups[key] = nil }
+
+    mutating func takeEvents() -> [(Key, Event)] {
+        var count: UInt64 = 0
+        _ = read(inbox.descriptor, &count, 8)
+        let results = inbox.results.withLock { results in
+            defer { results = [:] }
+            return results
+        }
+        return lookups.compactMap { key, lookup in advance(key, lookup, results[key]).map { (key, $0) } }
+    }
+
+    private mutating func advance(_ key: Key, _ lookup: Lookup, _ result: ResolverPool.Addresses?) -> Event? {
+        let port = lookup.endpoint.port
+        guard let result = result ?? (now() >= lookup.deadline ? .failure(.timedOut) : nil) else {
+            guard let due = lookup.due, due <= now() else { return nil }
+            lookups[key]?.due =
+                lookup.fallback.isEmpty ? now().adding(milliseconds: ResolverPool.fallbackAfterMs) : nil
+            return lookup.fallback.isEmpty
+                ? .stillResolving : .connect(addresses: lookup.fallback, port: port)
+        }
+        lookups[key] = nil
+        switch result {
+        case .success(let addresses):
+            return lookup.due == nil ? .refreshed(addresses) : .connect(addresses: addresses, port: port)
+        case .failure where lookup.due == nil: return nil
+        case .failure(let failure) where failure.isTemporary && !lookup.fallback.isEmpty:
+            return .connect(addresses: lookup.fallback, port: port)
+        case .failure(let failure): return .failed(failure.message(for: lookup.endpoint.host))
+        }
+    }
+}
