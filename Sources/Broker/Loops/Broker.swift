@@ -14,6 +14,7 @@ package final class Broker: Sendable {
     package let topology: SharedTopology
     package let metrics = Metrics()
     package let quorum: QuorumShared
+    package let readiness: Readiness
     package let admin = AdminDesk()
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
@@ -23,6 +24,7 @@ package final class Broker: Sendable {
         quorum: QuorumShared = QuorumShared()
     ) {
         self.quorum = quorum
+        readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         self.config = config
         self.clusterID = clusterID
         self.disks = disks

@@ -15,6 +15,10 @@ package struct LoopCounters: Sendable {
     package var fetchBytes: UInt64 = 0
     /// Record batch bytes taken from partitions' leaders.
     package var copiedBytes: UInt64 = 0
+    /// Offsets below the high watermark that followers on this broker truncated.
+    package var committedRecordsTruncated: UInt64 = 0
+    /// Truncations that followers on this broker refused because they would remove committed records.
+    package var truncationsRefused: UInt64 = 0
     /// Partitions looked at for fetches: idle ones should not add to it.
     package var fetchLooks: UInt64 = 0
     /// Partitions refused; a request may have several.
@@ -39,10 +43,11 @@ package struct LoopCounters: Sendable {
     package init() {}
 
     /// How often anything was counted that a scrape should not miss.
-    package private(set) var changes: UInt64 = 0
+    package var changes: UInt64 { requestCount &+ committedRecordsTruncated &+ truncationsRefused }
+    private var requestCount: UInt64 = 0
 
     package mutating func request(_ apiKey: Int16, nanoseconds: Int64) {
-        changes &+= 1
+        requestCount &+= 1
         guard apiKey >= 0, Int(apiKey) < requests.count else { return }
         requests[Int(apiKey)].count += 1
         requests[Int(apiKey)].nanoseconds += UInt64(max(0, nanoseconds))

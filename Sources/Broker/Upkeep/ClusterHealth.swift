@@ -8,6 +8,8 @@ import Vocabulary
 extension ControlLoop {
     /// Counted anew only when the metadata have changed, and not more often than the numbers are published.
     func healthNow() -> ClusterHealth {
+        // Readiness latches even if nobody polls /ready.
+        if isUp { broker.readiness.update(image, now: self.now.instant) }
         if health.offset != imageOffset {
             var new = ClusterHealth()
             var inSyncMins: [UUID128: Int] = [:]
@@ -16,7 +18,7 @@ extension ControlLoop {
                 if state.isr.count >= state.replicas.count { continue }
                 let inSyncMin = inSyncMins[key.topic] ?? topicConfigs.config(of: image.topics[key.topic]?.name ?? "", in: image).minInSyncReplicas
                 inSyncMins[key.topic] = inSyncMin
-                if state.isr.count < min(inSyncMin, state.replicas.count) { new.underMinISR += 1 }
+                if state.isr.count < min(state.requiredInSync(inSyncMin), state.replicas.count) { new.underMinISR += 1 }
             }
             health = (imageOffset, new)
         }

@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 import Loops
+import Metadata
 import Partitions
 import Ports
 import Synchronization
@@ -11,10 +12,33 @@ enum Console {
     /// More would be too much for whoever collects the numbers.
     private static let partitionsMax = 10_000
 
+    static func routes(_ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState) -> HTTPServer.Respond {
+        { request, answer in
+            if request.isPost { return wish(request, broker, reactor, answer) }
+            switch request.path {
+            case "/metrics": answer(metrics(broker, reactor, limits, state))
+            case "/health": answer(health(broker, state))
+            case "/ready": answer(readiness(broker, reactor, state).response)
+            default: answer(nil)
+            }
+        }
+    }
+
+    private static func readiness(_ broker: Broker, _ reactor: Reactor, _ state: NodeState) -> ReadinessReport {
+        ReadinessReport(broker, phase: state.phase, loopsRanAt: reactor.metadataLoopsRanAt, now: SystemClock.instant())
+    }
+
+    static func hasWritableDirectory(_ broker: Broker) -> Bool {
+        broker.disks.contains { $0.standing == .open || $0.standing == .throttled }
+    }
+
     static func metrics(
         _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState
     ) -> HTTPServer.Answer {
         var process = ProcessNumbers()
+        let image = broker.topology.current().image
+        process.metadataVersion = image.clusterID == nil ? 0 : image.metadataVersion.rawValue
+        process.isReady = readiness(broker, reactor, state).isReady
         process.connections = limits.count
         process.now = SystemClock.timestamp()
         process.requestBytes = reactor.requestBytes
@@ -38,7 +62,7 @@ enum Console {
     /// partitions all the same: its `controller_id` is -1 then.
     static func health(_ broker: Broker, _ state: NodeState) -> HTTPServer.Answer {
         let phase = state.phase
-        let hasDisk = broker.disks.contains { $0.standing == .open || $0.standing == .throttled }
+        let hasDisk = hasWritableDirectory(broker)
         let status = phase != .ready ? "\(phase)" : !hasDisk ? "no log directory can be written" : "ok"
         let directories = broker.disks
             .map { "{\"dir\":\(quoted($0.disk.name)),\"standing\":\"\($0.standing)\"}" }.joined(
@@ -80,7 +104,7 @@ enum Console {
         reactor.post(message)
     }
 
-    private static func quoted(_ text: String) -> String {
+    static func quoted(_ text: String) -> String {
         var quoted = "\""
         for scalar in text.unicodeScalars {
             switch scalar {

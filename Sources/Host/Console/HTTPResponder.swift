@@ -95,7 +95,7 @@ final class HTTPResponder: ChannelInboundHandler {
             loop.execute {
                 let (handler, context) = bound.value
                 guard context.channel.isActive else { return }
-                handler.write(context, request, answer ?? .text(404, "Nothing is here. Try /metrics or /health."))
+                handler.write(context, request, answer ?? .text(404, "Nothing is here. Try /metrics, /health or /ready."))
             }
         }
     }

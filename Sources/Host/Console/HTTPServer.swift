@@ -5,7 +5,7 @@ import NIOPosix
 import Synchronization
 import Vocabulary
 
-/// HTTP for operators: `GET /metrics`, `GET /health`, and wishes by POST. One thread; not on any hot path.
+/// HTTP for operators: `GET /metrics`, `GET /health`, `GET /ready`, and wishes by POST. One thread; not on any hot path.
 ///
 /// Whoever comes is answered, whatever others do: there are 64 connections at most, and for a new one the one goes that has
 /// kept us waiting longest. `HTTPResponder` bounds what one may take. A POST needs the header `x-needletail-admin`,

@@ -77,6 +77,16 @@ package enum PrometheusText {
             &text, "cluster_has_controller", "Whether this broker knows of a controller: 0 for more than a moment means that the quorum has no majority.",
             health.hasController ? 1 : 0)
         counter(&text, "broker_copied_bytes_total", "Record batch bytes copied from partitions' leaders.", sum(\.copiedBytes))
+        counter(
+            &text, "broker_committed_records_truncated_total", "Committed records that replicas on this broker truncated.",
+            sum(\.committedRecordsTruncated))
+        counter(
+            &text, "broker_truncations_refused_total", "Truncations refused because they would remove committed records.",
+            sum(\.truncationsRefused))
+        gauge(
+            &text, "cluster_metadata_version", "The finalized metadata.version; 0 until this broker has loaded the metadata.",
+            Double(process.metadataVersion))
+        gauge(&text, "broker_ready", "Whether /ready returns 200.", process.isReady ? 1 : 0)
         gauge(&text, "broker_log_bytes", "Bytes of all logs.", Double(control.logBytes))
         gauge(&text, "broker_log_segments", "Segments of all logs.", Double(control.segments))
         gauge(
@@ -216,6 +226,8 @@ package struct ProcessNumbers: Sendable {
             self.availableBytes = availableBytes
         }
     }
+    package var isReady = false
+    package var metadataVersion: Int16 = 0
     package var connections = 0
     package var disks: [Disk] = []
     package var requestBytes = 0
