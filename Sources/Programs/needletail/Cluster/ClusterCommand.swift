@@ -19,11 +19,14 @@ struct ClusterCommand: ParsableCommand {
               needletail cluster snapshot
               needletail cluster drain 2
               needletail cluster rebalance --dry-run
+              needletail cluster upgrade --finalize
+              needletail cluster recover broker.properties
             """,
         subcommands: [
             ClusterStatus.self, ClusterBrokers.self, ClusterQuorum.self, ClusterAddVoter.self,
             ClusterRemoveVoter.self, ClusterTransferLeadership.self, ClusterSnapshot.self,
             ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterUnregister.self,
+            ClusterUpgrade.self, ClusterRecover.self,
         ])
 }
 
@@ -32,8 +35,31 @@ struct QuorumView {
     let partition: DescribeQuorumResponse.PartitionData
     let nodes: [DescribeQuorumResponse.Node]
 
+    static let noLeader = "the quorum has no leader. \(ClusterDiagnosis.noQuorumRemedy)"
+
     init(_ session: AdminSession) throws {
-        let response = try asking { try session.call(AdminRequests.describeQuorum(), to: .any) }
+        guard let view = try QuorumView(session, withinMs: 6000) else { throw Failure.failed(Self.noLeader) }
+        self = view
+    }
+
+    /// Retries across an election. Nil when no leader responds in time.
+    init?(_ session: AdminSession, withinMs: Int64) throws {
+        if session.view.brokers.isEmpty { try session.refresh() }
+        let limit = now().adding(milliseconds: withinMs)
+        while now() < limit {
+            let result = try session.callEach(AdminRequests.describeQuorum(), to: [.any], withinMs: (limit - now()) / 1_000_000)[0]
+            if case .failure(.timedOut) = result { break }
+            let response = try asking { try result.get() }
+            if !ErrorCode.of(response.errorCode).isRetriable {
+                try self.init(response)
+                return
+            }
+            try session.pause()
+        }
+        return nil
+    }
+
+    private init(_ response: DescribeQuorumResponse) throws {
         let code = ErrorCode.of(response.errorCode)
         guard code == .none else { throw Failure.failed("\(ClientError.broker(code, response.errorMessage))") }
         guard let partition = response.topics.first?.partitions.first else {

@@ -94,6 +94,7 @@ struct ClusterUnregister: ParsableCommand {
         commandName: "unregister", abstract: "Forget a broker that will not come back.",
         discussion: """
             One that was drained and stopped: it is not counted as missing any more. One that runs registers again by itself.
+            Its vote in the quorum is removed too, even if the broker is not registered.
 
             Example:
               needletail cluster unregister 4
@@ -104,14 +105,22 @@ struct ClusterUnregister: ParsableCommand {
 
     func run() throws {
         let session = AdminSession(connection)
+        // First, because without a quorum a dead broker is never fenced and would seem to run.
+        let voter = try QuorumView(session).partition.voter(id)
         let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
         if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) runs; stop it first") }
         var request = UnregisterBrokerRequest()
         request.brokerId = id
-        let response = try asking { try session.call(request) }
+        let response = try asking { try session.call(request, to: .any) }
         let code = ErrorCode.of(response.errorCode)
-        guard code == .none else { throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))") }
+        guard code == .none || code == .brokerIdNotRegistered && voter != nil else {
+            throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))")
+        }
         print("broker \(id) is forgotten")
+        guard let voter else { return }
+        // The controller may not have finished removing the vote, and one of an older release leaves it.
+        try session.removeVoter(id, directory: voter.replicaDirectoryId, mayBeGone: true, timeoutMs: connection.requestTimeout)
+        print("broker \(id) has no vote any more")
     }
 }
 

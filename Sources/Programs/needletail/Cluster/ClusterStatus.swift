@@ -5,7 +5,7 @@ import Vocabulary
 
 struct ClusterStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "status", abstract: "Say in a few lines how the cluster is.",
+        commandName: "status", abstract: "Summarize the cluster and list each problem with its remedy.",
         discussion: """
             The exit code is 1 when a broker is fenced, a partition or the quorum has no leader, or a voter is not heard of.
 
@@ -17,51 +17,50 @@ struct ClusterStatus: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Print JSON.") var json = false
 
-    /// A voter that was not heard of for so long is missing.
-    private static var silentMaxMs: Int64 { 5000 }
-
     func run() throws {
-        let session = AdminSession(connection)
-        let view = try asking { try session.refresh(topics: nil) }
-        let cluster = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }
-        // Without a leader the brokers serve what they have, and this is asked most.
-        let quorum = Result { try QuorumView(session) }
-        let voters = (try? quorum.get().partition.currentVoters) ?? []
-        let fenced = cluster.brokers.filter(\.isFenced).map(\.brokerId)
-        let partitions = view.topics.values.flatMap(\.partitions)
-        let leaderless = partitions.filter { $0.leader == .none }.count
-        let underReplicated = partitions.filter { $0.isr.count < $0.replicas.count }.count
-        let newest = voters.map(\.lastFetchTimestamp).max() ?? -1
-        let silent = voters.filter { newest - $0.lastFetchTimestamp > Self.silentMaxMs }.map(\.replicaId)
+        let survey = try StatusSurvey(connection)
+        let facts = survey.facts
+        let diagnosis = ClusterDiagnosis(facts)
+        let voters = facts.quorum?.currentVoters ?? []
+        let partitions = facts.topics.values.flatMap(\.partitions)
+        let (fenced, silent) = (facts.fenced, diagnosis.silentVoters)
+        let (leaderless, underReplicated) = (diagnosis.leaderless, diagnosis.underReplicated)
         if json {
             print(
                 JSON.object([
-                    ("clusterId", .string(cluster.clusterId)), ("controller", .int(Int64(cluster.controllerId))),
-                    ("brokers", .int(Int64(cluster.brokers.count))), ("fencedBrokers", .ints(fenced)),
-                    ("quorumLeader", .int(Int64((try? quorum.get().partition.leaderId) ?? -1))),
-                    ("leaderEpoch", .int(Int64((try? quorum.get().partition.leaderEpoch) ?? -1))),
+                    ("clusterId", .string(facts.clusterID)), ("controller", .int(Int64(survey.controller))),
+                    ("brokers", .int(Int64(facts.brokers.count))), ("fencedBrokers", .ints(fenced)),
+                    ("quorumLeader", .int(Int64(facts.quorum?.leaderId ?? -1))),
+                    ("leaderEpoch", .int(Int64(facts.quorum?.leaderEpoch ?? -1))),
                     ("voters", .ints(voters.map(\.replicaId))), ("silentVoters", .ints(silent)),
-                    ("topics", .int(Int64(view.topics.count))), ("partitions", .int(Int64(partitions.count))),
+                    ("topics", .int(Int64(facts.topics.count))), ("partitions", .int(Int64(partitions.count))),
                     ("leaderlessPartitions", .int(Int64(leaderless))), ("underReplicatedPartitions", .int(Int64(underReplicated))),
+                    ("underMinIsrPartitions", .int(Int64(diagnosis.underMinISR))), ("metadataVersion", .int(Int64(facts.metadataVersion))),
+                    ("problems", objects(diagnosis.problems)), ("notes", objects(diagnosis.notes)),
                 ]))
         } else {
-            print("cluster     \(cluster.clusterId)")
-            print("brokers     \(count(cluster.brokers.count, "broker"))\(list(fenced, "fenced"))")
-            switch quorum {
-            case .success(let view):
+            print("cluster     \(facts.clusterID)")
+            print("brokers     \(count(facts.brokers.count, "broker"))\(list(fenced, "fenced"))")
+            if let quorum = facts.quorum {
                 print(
-                    "quorum      broker \(view.partition.leaderId) leads \(count(voters.count, "voter")) since epoch "
-                        + "\(view.partition.leaderEpoch)\(list(silent, "silent"))")
-            case .failure:  // Why, standard error has said.
+                    "quorum      broker \(quorum.leaderId) leads \(count(voters.count, "voter")) since epoch "
+                        + "\(quorum.leaderEpoch)\(list(silent, "silent"))")
+            } else {
                 print("quorum      NO LEADER is known, so that nothing can be changed and no lost partition gets a new leader")
             }
             print(
-                "partitions  \(partitions.count) in \(count(view.topics.count, "topic"))"
+                "partitions  \(partitions.count) in \(count(facts.topics.count, "topic"))"
                     + (leaderless == 0 ? ", all with a leader" : ", \(leaderless) WITHOUT A LEADER")
                     + (underReplicated == 0 ? "" : ", \(underReplicated) with replicas that are not in sync")
                     + (voters.isEmpty ? "; as it was when the quorum had a leader" : ""))
+            for problem in diagnosis.problems { print("problem     \(problem.message)\n  remedy    \(problem.remedy)") }
+            for note in diagnosis.notes { print("note        \(note.message)\n  remedy    \(note.remedy)") }
         }
         if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || voters.isEmpty { throw ExitCode.failure }
+    }
+
+    private func objects(_ findings: [ClusterDiagnosis.Finding]) -> JSON {
+        .array(findings.map { .object([("code", .string($0.code)), ("message", .string($0.message)), ("remedy", .string($0.remedy))]) })
     }
 
     private func list(_ ids: [Int32], _ what: String) -> String {

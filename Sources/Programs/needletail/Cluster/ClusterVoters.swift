@@ -1,6 +1,5 @@
 import ArgumentParser
 import Client
-import Glibc
 import Messages
 import Vocabulary
 
@@ -10,6 +9,7 @@ struct ClusterAddVoter: ParsableCommand {
         discussion: """
             The broker must run and have been formatted with --no-initial-voters. It gets its vote once it has caught up.
             Without --directory-id the one that it is registered with is taken.
+            A voter whose disk was replaced regains its vote by itself; this command then waits for that.
 
             Examples:
               needletail cluster add-voter 4 --endpoint broker4:9093
@@ -25,22 +25,44 @@ struct ClusterAddVoter: ParsableCommand {
 
     func run() throws {
         let session = AdminSession(connection)
-        let directory = try directoryId.map(parseDirectory) ?? observer(id, session)
+        var addition = VoterAddition(of: id, directory: try directoryId.map(parseDirectory))
+        var quorum = try QuorumView(session).partition
+        let before = quorum.voter(id)?.replicaDirectoryId
+        let start = now()
+        while true {
+            var limitMs = connection.requestTimeout
+            let obstacle: String
+            switch addition.step(quorum) {
+            case .done: return print("broker \(id) votes \(quorum.voter(id)?.replicaDirectoryId == before ? "already" : "now")")
+            case .add(let directory):
+                guard let error = try add(directory, session) else { return print("broker \(id) votes now") }
+                obstacle = "broker \(id): \(error)"
+            case .awaitReplacement:
+                obstacle =
+                    "broker \(id) has not taken over the vote of its old disk; check its log, "
+                    + "or run 'needletail cluster remove-voter \(id)' and then this command again"
+            case .awaitConnection:
+                limitMs = min(limitMs, Self.connectMs)
+                obstacle = "broker \(id) is not connected to the quorum\(directoryId.map { " with directory \($0)" } ?? ""); start it first"
+            }
+            if now() >= start.adding(milliseconds: limitMs) { throw Failure.failed(obstacle) }
+            try session.pause()
+            quorum = try QuorumView(session).partition
+        }
+    }
+
+    private static let connectMs: Int64 = 5000
+
+    /// - Returns: nil on success, or an error that a concurrent voter change or election can cause.
+    private func add(_ directory: UUID128, _ session: AdminSession) throws -> ClientError? {
         let request = AdminRequests.addVoter(
             id, directory: directory, host: endpoint.host, port: endpoint.port, timeoutMs: Int32(clamping: connection.requestTimeout))
         let response = try asking { try session.call(request, to: .any) }
         let code = ErrorCode.of(response.errorCode)
-        guard code == .none else { throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))") }
-        print("broker \(id) votes now")
-    }
-
-    private func observer(_ id: Int32, _ session: AdminSession) throws -> UUID128 {
-        let quorum = try QuorumView(session).partition
-        if let observer = quorum.observers.first(where: { $0.replicaId == id }) { return observer.replicaDirectoryId }
-        if quorum.currentVoters.contains(where: { $0.replicaId == id }) {
-            throw Failure.failed("broker \(id) votes already")
-        }
-        throw Failure.failed("broker \(id) is not connected to the quorum; start it first, or give --directory-id")
+        if code == .none { return nil }
+        let error = ClientError.broker(code, response.errorMessage)
+        guard code.isRetriable || code == .duplicateVoter else { throw Failure.failed("broker \(id): \(error)") }
+        return error
     }
 }
 
@@ -64,30 +86,34 @@ struct ClusterRemoveVoter: ParsableCommand {
     func run() throws {
         let session = AdminSession(connection)
         let directory = try directoryId.map(parseDirectory) ?? voter(id, session)
-        var response = try remove(directory, session)
-        // A leader that loses its vote leads no more, and its answer may be lost with that: it can be seen whether it came to pass.
-        for _ in 0..<25 where ErrorCode.of(response.errorCode) == .notController {
-            usleep(200_000)
-            guard let voters = try? QuorumView(session).partition.currentVoters else { continue }
-            if !voters.contains(where: { $0.replicaId == id && $0.replicaDirectoryId == directory }) { return done() }
-            response = try remove(directory, session)
-        }
-        let code = ErrorCode.of(response.errorCode)
-        guard code == .none else { throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))") }
-        done()
+        try session.removeVoter(id, directory: directory, timeoutMs: connection.requestTimeout)
+        print("broker \(id) has no vote any more")
     }
-
-    private func remove(_ directory: UUID128, _ session: AdminSession) throws -> RemoveRaftVoterResponse {
-        try asking { try session.call(AdminRequests.removeVoter(id, directory: directory), to: .any) }
-    }
-
-    private func done() { print("broker \(id) has no vote any more") }
 
     private func voter(_ id: Int32, _ session: AdminSession) throws -> UUID128 {
         guard let voter = try QuorumView(session).partition.currentVoters.first(where: { $0.replicaId == id }) else {
             throw Failure.failed("broker \(id) is no voter; 'needletail cluster quorum' shows those that are")
         }
         return voter.replicaDirectoryId
+    }
+}
+
+extension AdminSession {
+    /// Retries during an election or another voter change.
+    /// - Parameter mayBeGone: whether the vote may have been removed already.
+    func removeVoter(_ id: Int32, directory: UUID128, mayBeGone: Bool = false, timeoutMs: Int64) throws {
+        let limit = now().adding(milliseconds: timeoutMs)
+        while true {
+            let response = try asking { try call(AdminRequests.removeVoter(id, directory: directory), to: .any) }
+            let code = ErrorCode.of(response.errorCode)
+            if code == .none || code == .voterNotFound && mayBeGone { return }
+            guard code.isRetriable, now() < limit else {
+                throw Failure.failed("broker \(id): cannot remove its vote: \(ClientError.broker(code, response.errorMessage))")
+            }
+            try pause()
+            // A leader that removes itself steps down, and its response may be lost.
+            if try QuorumView(self).partition.voter(id) == nil { return }
+        }
     }
 }
 

@@ -49,12 +49,67 @@ final class AdminSession {
         }
     }
 
-    private func turn(until limit: Instant) throws {
+    /// Sends a request to several brokers at once. One that does not respond in time yields `.timedOut`.
+    /// - Parameter withinMs: excludes the time spent waiting for DNS.
+    func callEach<Request: RequestMessage>(
+        _ request: Request, to targets: [Cluster.Target], withinMs: Int64
+    ) throws -> [Result<Request.Response, ClientError>] {
+        if driver.machines[0].cluster.viewAge == 0 { try refresh() }
+        let tokens = driver.with(0) { client, now in targets.map { client.ask(MessageCall(request), of: $0, at: now) } }
+        var answers: [Int: Result<AdminClient.Answer, ClientError>] = [:]
+        var limit = now().adding(milliseconds: withinMs)
+        while true {
+            driver.with(0) { client, _ in for token in tokens where answers[token] == nil { answers[token] = client.take(token) } }
+            if driver.isResolving { limit = now().adding(milliseconds: withinMs) }
+            if answers.count == tokens.count || now() >= limit { break }
+            try poll(until: limit)
+        }
+        return tokens.map { token in
+            Result { () throws(ClientError) in try (answers[token] ?? .failure(.timedOut)).get().read(as: Request.Response.self) }
+        }
+    }
+
+    /// Fails early when the bootstrap brokers accept connections but do not respond, as while they wait for a quorum.
+    func requireStartedBroker() throws {
+        let limit = now().adding(milliseconds: timeoutMs)
+        // The client tries each address for two seconds.
+        let patienceMs = 3000 + 2000 * Int64(driver.machines[0].cluster.settings.bootstrap.count)
+        var silentSince: Instant?
+        while driver.machines[0].cluster.viewAge == 0 {
+            if driver.isResolving { silentSince = nil }
+            if driver.machines[0].cluster.isNegotiating {
+                let since = silentSince ?? now()
+                silentSince = since
+                if now() >= since.adding(milliseconds: patienceMs) {
+                    throw Failure.unavailable(
+                        "no answer from \(bootstrap), which accepts connections. The broker may be starting, or waiting for a quorum; "
+                            + "its /ready says which. Without a quorum: \(ClusterDiagnosis.noQuorumRemedy)")
+                }
+            }
+            try turn(until: limit, wakingAt: now().adding(milliseconds: Self.pauseMs))
+        }
+    }
+
+    /// The interruptible wait before a retry.
+    func pause() throws {
+        let limit = now().adding(milliseconds: Self.pauseMs)
+        while now() < limit { try poll(until: limit) }
+    }
+
+    private static let pauseMs: Int64 = 100
+
+    private func turn(until limit: Instant, wakingAt wake: Instant = .distantFuture) throws {
+        try poll(until: min(limit, wake))
+        guard now() >= limit else { return }
+        throw Failure.unavailable(
+            "no answer from \(bootstrap) within \(timeoutMs) ms" + (driver.isResolving ? "; a DNS lookup has not finished" : ""))
+    }
+
+    private func poll(until limit: Instant) throws {
         driver.turn(until: limit)
         if driver.isInterrupted { throw ExitCode(130) }
         if let reason = driver.machines[0].cluster.unreachable {
             throw Failure.unavailable("\(reason); is the broker running?")
         }
-        if now() >= limit { throw Failure.unavailable("no answer from \(bootstrap) within \(timeoutMs) ms") }
     }
 }

@@ -1,0 +1,205 @@
+package import Messages
+import Vocabulary
+
+/// The problems that `cluster status` reports, each with its remedy.
+package struct ClusterDiagnosis {
+    /// What the brokers reported.
+    package struct Facts {
+        package var clusterID = ""
+        /// All registered brokers.
+        package var brokers: [Int32] = []
+        package var fenced: [Int32] = []
+        /// Unfenced brokers that did not respond, with the reason.
+        package var unreachable: [Int32: String] = [:]
+        package var offlineDirectories: [Int32: [String]] = [:]
+        /// Nil when no quorum leader responded.
+        package var quorum: DescribeQuorumResponse.PartitionData?
+        package var topics: [String: ClusterView.Topic] = [:]
+        /// `min.insync.replicas` of the topics that have under-replicated partitions.
+        package var minInSync: [String: Int] = [:]
+        /// The configured replication factor of each internal topic.
+        package var internalFactors: [String: Int] = [:]
+        package var metadataVersion: Int16 = 1
+        /// The highest level that any broker supports.
+        package var supportedMetadataVersion: Int16 = 1
+
+        package init() {}
+    }
+
+    package struct Finding: Equatable {
+        /// Stable, for scripts.
+        package let code: String
+        package let message: String
+        package let remedy: String
+    }
+
+    package static let noQuorumRemedy =
+        "Start the stopped voters; each broker's log names the voters it cannot reach. If a majority is "
+        + "permanently lost, stop a surviving broker and run 'needletail cluster recover FILE' on it."
+
+    package private(set) var problems: [Finding] = []
+    /// Findings that do not degrade service.
+    package private(set) var notes: [Finding] = []
+    package private(set) var silentVoters: [Int32] = []
+    package private(set) var leaderless = 0
+    package private(set) var underMinISR = 0
+    package private(set) var underReplicated = 0
+
+    private typealias NamedPartition = (topic: String, index: Int, state: ClusterView.Partition)
+
+    private static let silentMaxMs: Int64 = 5000
+    private static let examplesMax = 5
+    private let facts: Facts
+
+    package init(_ facts: Facts) {
+        self.facts = facts
+        let partitions: [NamedPartition] = facts.topics.sorted { $0.key < $1.key }.flatMap { name, topic in
+            topic.partitions.enumerated().map { (name, $0.offset, $0.element) }
+        }
+        checkQuorum()
+        checkBrokers(assigned: Set(partitions.flatMap(\.state.replicas)))
+        checkPartitions(partitions)
+        checkInternalTopics()
+        if facts.metadataVersion < facts.supportedMetadataVersion {
+            notes.append(
+                Finding(
+                    code: "upgrade_not_finalized",
+                    message: "metadata.version is \(facts.metadataVersion); "
+                        + "the features of level \(facts.supportedMetadataVersion) are off until it is finalized.",
+                    remedy: "When every broker runs the new release and no rollback is needed, "
+                        + "run 'needletail cluster upgrade --finalize'."))
+        }
+    }
+
+    private var formatCommand: String {
+        // With `=`, because an id may begin with a dash.
+        "'needletail format FILE --cluster-id=\(facts.clusterID) --no-initial-voters'"
+    }
+
+    private mutating func checkQuorum() {
+        guard let quorum = facts.quorum else {
+            return add(
+                "no_quorum", "The metadata quorum has no leader that this broker can reach.",
+                Self.noQuorumRemedy)
+        }
+        let now = quorum.currentVoters.map(\.lastFetchTimestamp).max() ?? -1
+        for voter in quorum.currentVoters {
+            let id = voter.replicaId
+            let isSilent = now - voter.lastFetchTimestamp > Self.silentMaxMs
+            if isSilent { silentVoters.append(id) }
+            if let latest = quorum.latestReplica(of: id),
+                latest.replicaDirectoryId != voter.replicaDirectoryId,
+                now - latest.lastFetchTimestamp <= Self.silentMaxMs
+            {
+                add(
+                    "replaced_voter", "Broker \(id) runs on a new disk, but its vote belongs to the old one.",
+                    "It takes over the vote when it has caught up. If it does not, run "
+                        + "'needletail cluster remove-voter \(id)' and "
+                        + "'needletail cluster add-voter \(id) --endpoint HOST:PORT'.")
+            } else if isSilent {
+                add(
+                    "dead_voter", "Voter \(id) does not respond to the quorum leader.",
+                    "Start broker \(id); on a new disk, run \(formatCommand) first. "
+                        + "If it is permanently gone, run 'needletail cluster unregister \(id)'.")
+            } else if voter.logEndOffset < quorum.highWatermark,
+                now - voter.lastCaughtUpTimestamp > Self.silentMaxMs
+            {
+                add(
+                    "lagging_voter",
+                    "Voter \(id) is at metadata offset \(voter.logEndOffset) of \(quorum.highWatermark).",
+                    "Do not stop another voter until it has caught up. If it does not, check its disk and network."
+                )
+            }
+        }
+        if quorum.currentVoters.count < 3, facts.brokers.count >= 3 {
+            notes.append(
+                Finding(
+                    code: "few_voters",
+                    message: "With fewer than 3 voters, the quorum cannot survive the loss of one.",
+                    remedy: "Run 'needletail cluster add-voter ID --endpoint HOST:PORT' for more brokers."))
+        }
+    }
+
+    private mutating func checkBrokers(assigned: Set<Int32>) {
+        for id in facts.fenced.sorted() {
+            add(
+                "fenced_broker", "Broker \(id) is fenced.",
+                "Start it, or check its log if it is running. If it is permanently gone, run "
+                    + "'needletail cluster drain \(id)' and 'needletail cluster unregister \(id)'.")
+        }
+        for (id, reason) in facts.unreachable.sorted(by: { $0.key < $1.key }) {
+            add(
+                "unreachable_broker", "Broker \(id) cannot be reached from here: \(reason).",
+                "Check that it is running and that its advertised.listeners are reachable.")
+        }
+        for id in assigned.subtracting(facts.brokers).sorted() {
+            add(
+                "missing_broker", "Broker \(id) is assigned replicas but is not registered.",
+                "Run \(formatCommand) with node.id=\(id) and start that broker, "
+                    + "or move the replicas with 'needletail topic reassign'.")
+        }
+        for (id, paths) in facts.offlineDirectories.sorted(by: { $0.key < $1.key }) {
+            for path in paths {
+                add(
+                    "offline_log_dir", "Log directory \(path) of broker \(id) is offline.",
+                    "The broker's log has the disk error. Repair or replace the disk, then restart the broker."
+                )
+            }
+        }
+    }
+
+    private mutating func checkPartitions(_ partitions: [NamedPartition]) {
+        let unled = partitions.filter { $0.state.leader == .none }
+        let degraded = partitions.filter { $0.state.isr.count < $0.state.replicas.count }
+        let belowMinimum = degraded.filter { $0.state.isr.count < facts.minInSync[$0.topic, default: 1] }
+        (leaderless, underMinISR, underReplicated) = (unled.count, belowMinimum.count, degraded.count)
+        add(
+            "leaderless_partitions", unled, "without a leader",
+            "If their data is permanently lost, 'needletail topic elect TOPIC --unclean' elects a replica "
+                + "that may lack committed records.")
+        add(
+            "under_min_isr_partitions", belowMinimum, "below min.insync.replicas",
+            "If acks=all writes are rejected and cannot wait, accept fewer copies with "
+                + "'needletail topic alter TOPIC --config min.insync.replicas=N'.")
+        add(
+            "under_replicated_partitions", degraded, "under-replicated",
+            "Running replicas catch up by themselves; if they do not, check disks, network and throttles.")
+    }
+
+    private mutating func checkInternalTopics() {
+        for (name, wanted) in facts.internalFactors.sorted(by: { $0.key < $1.key }) {
+            guard let factor = facts.topics[name]?.partitions.map(\.replicas.count).min(), factor < wanted
+            else { continue }
+            let canGrow = facts.brokers.count > factor
+            let finding = Finding(
+                code: "internal_topic_replication",
+                message: "\(name) has replication factor \(factor); \(wanted) is configured.",
+                remedy: canGrow
+                    ? "Replicas are added automatically. Check that enough brokers are running and not cordoned."
+                    : "Add brokers; replicas are added automatically when they join.")
+            if canGrow { problems.append(finding) } else { notes.append(finding) }
+        }
+    }
+
+    private mutating func add(
+        _ code: String, _ partitions: [NamedPartition], _ condition: String, _ advice: String
+    ) {
+        if partitions.isEmpty { return }
+        var names = partitions.prefix(Self.examplesMax).map { "\($0.topic)-\($0.index)" }.joined(
+            separator: ", ")
+        if partitions.count > Self.examplesMax { names += " and \(partitions.count - Self.examplesMax) more" }
+        let absent = Set(
+            partitions.flatMap { _, _, state in
+                state.replicas.filter { state.leader == .none || !state.isr.contains($0) }
+            })
+        let brokers = absent.sorted().map(String.init).joined(separator: ", ")
+        add(
+            code,
+            "\(partitions.count) \(partitions.count == 1 ? "partition is" : "partitions are") \(condition): \(names).",
+            "Bring the replicas on \(absent.count == 1 ? "broker" : "brokers") \(brokers) online. \(advice)")
+    }
+
+    private mutating func add(_ code: String, _ message: String, _ remedy: String) {
+        problems.append(Finding(code: code, message: message, remedy: remedy))
+    }
+}

@@ -1,0 +1,89 @@
+import CLinux
+import Glibc
+package import Loops
+import Ports
+package import Quorum
+import Synchronization
+import Vocabulary
+
+/// Runs `QuorumRecovery` on a stopped broker. The first log directory stays locked while this value lives, so
+/// the broker cannot start between the plan and its application.
+package struct OfflineRecovery {
+    private let disk: PosixDisk
+    private let recovery: QuorumRecovery
+    /// Old voters that accept connections. They are too few to form a quorum without this broker.
+    package let reachableVoters: [QuorumVoter]
+
+    private static let connectMs: Int32 = 2000
+
+    /// Reads the metadata log and probes the old voters. Changes no data.
+    package init(_ settings: BrokerSettings) throws(StartError) {
+        var config = settings.broker
+        if let endpoint = config.quorum.endpoint, endpoint.host.isEmpty {
+            config.quorum.endpoint = .init(
+                listener: endpoint.listener, host: Node.hostName(), port: endpoint.port)
+        }
+        do throws(SettingsProblems) {
+            try Node.checkDirectories(settings)
+        } catch {
+            throw StartError(error.description)
+        }
+        disk = try Self.lock(settings.logDirs[0])
+        recovery = try QuorumRecovery(config: config, disk: disk, now: SystemClock.timestamp())
+        reachableVoters = try Self.requireLostMajority(recovery.plan)
+    }
+
+    package var plan: QuorumRecovery.Plan { recovery.plan }
+
+    /// Probes the old voters again, since they may have returned while the operator read the plan.
+    package func apply() throws(StartError) {
+        _ = try Self.requireLostMajority(plan)
+        var generator = SystemRandomNumberGenerator()
+        try recovery.apply(using: &generator)
+    }
+
+    private static func lock(_ path: String) throws(StartError) -> PosixDisk {
+        // Opening a disk would create the directory and a lock file in it.
+        guard access("\(path)/meta.properties", R_OK) == 0 else {
+            let reason = String(cString: strerror(errno))
+            throw StartError(
+                "\(path) is not a formatted log directory (meta.properties: \(reason)). "
+                    + "Use the configuration file of a broker whose data survived.")
+        }
+        do throws(DiskError) {
+            return try PosixDisk(path)
+        } catch {
+            guard error.operation == "lock", [.io(EAGAIN), .io(EACCES)].contains(error.reason) else {
+                throw StartError("Cannot open \(path): \(error)")
+            }
+            throw StartError("\(path) is in use. Stop the broker, then run this command again.")
+        }
+    }
+
+    /// - Returns: the old voters that accept connections.
+    private static func requireLostMajority(_ plan: QuorumRecovery.Plan) throws(StartError) -> [QuorumVoter] {
+        let found = Mutex<[QuorumVoter]>([])
+        let probes = plan.lostVoters.map { voter in
+            HostThread("voter-probe") { if acceptsConnections(voter) { found.withLock { $0.append(voter) } } }
+        }
+        for probe in probes { probe.join() }
+        let reachable = found.withLock { $0 }.sorted { $0.id < $1.id }
+        guard reachable.count > plan.voterCount / 2 else { return reachable }
+        let names = reachable.map { "\($0.id)@\($0.host):\($0.port)" }.joined(separator: ", ")
+        throw StartError(
+            "\(reachable.count) of the \(plan.voterCount) voters still accept connections (\(names)), "
+                + "so recovery could split the cluster in two. Start this broker normally. "
+                + "If those voters have lost their data, stop them and run this command again.")
+    }
+
+    private static func acceptsConnections(_ voter: QuorumVoter) -> Bool {
+        guard case .success(let addresses) = ResolverPool.ask(voter.host) else { return false }
+        return addresses.contains { address in
+            let descriptor = nt_dial(address, voter.port)
+            guard descriptor >= 0 else { return false }
+            defer { close(descriptor) }
+            var poller = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
+            return poll(&poller, 1, connectMs) > 0 && nt_dial_result(descriptor) == 0
+        }
+    }
+}

@@ -1,0 +1,145 @@
+import ArgumentParser
+import Glibc
+import Host
+import Loops
+import Quorum
+import Vocabulary
+
+struct ClusterRecover: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "recover",
+        abstract: "Rebuild the quorum from one broker after a majority is permanently lost.",
+        discussion: """
+            Run it on one stopped survivor, which becomes the only voter. It first prints what may be lost. \
+            With several survivors, stop them all, run it on each without confirming, and recover only the one \
+            with the highest metadata offset. The old voters cannot rejoin with their old metadata log.
+
+            Examples:
+              needletail cluster recover broker.properties
+              needletail cluster recover broker.properties --yes
+            """)
+
+    @Argument(
+        help: "The surviving broker's configuration file.", completion: .file(extensions: ["properties"]))
+    var file: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @Option(help: ArgumentHelp("Overrides a property of the file. May be repeated.", valueName: "name=value"))
+    var override: [String] = []
+
+    func run() throws {
+        do {
+            let settings = try BrokerSettings(try readProperties(file, override))
+            let recovery = try OfflineRecovery(settings)
+            say(summary(of: recovery.plan, survivor: settings.nodeID) + losses(in: recovery.plan))
+            for voter in recovery.reachableVoters {
+                complain(
+                    "warning: voter \(voter.id) accepts connections at \(voter.host):\(voter.port). If it has its data, "
+                        + "starting this broker may restore the quorum without loss. Otherwise stop it.")
+            }
+            if !yes { try confirm() }
+            try recovery.apply()
+            say(nextSteps(after: recovery.plan, survivor: settings.nodeID))
+        } catch let error as SettingsProblems {
+            throw Failure.failed(error.description)
+        } catch let error as StartError {
+            throw Failure.failed(error.description)
+        }
+    }
+
+    private func confirm() throws {
+        guard isatty(STDIN_FILENO) == 1 else {
+            throw Failure.failed("nothing was changed; pass --yes to recover")
+        }
+        writeAll(STDERR_FILENO, Array("This cannot be undone. Type 'yes' to recover: ".utf8))
+        guard ["yes", "y"].contains(readLine()?.lowercased()) else {
+            throw Failure.failed("not confirmed; nothing was changed")
+        }
+    }
+
+    /// Unbuffered, so that the plan appears before the prompt and before any change.
+    private func say(_ lines: [String]) {
+        writeAll(STDOUT_FILENO, Array((lines.joined(separator: "\n") + "\n").utf8))
+    }
+
+    private func summary(of plan: QuorumRecovery.Plan, survivor: Int32) -> [String] {
+        let voters = plan.lostVoters.map { "\($0.id)@\($0.host):\($0.port)" }
+        var lines = [
+            "Recovery makes broker \(survivor) the only voter of cluster \(plan.clusterID).",
+            "Voters to remove: \(voters.isEmpty ? "none" : voters.joined(separator: ", ")).",
+        ]
+        if !plan.wasVoter {
+            lines.append("This broker was not a voter. Prefer a surviving voter if there is one.")
+        }
+        if plan.upgradesMetadataVersion {
+            lines.append("Recovery also finalizes metadata.version, so every broker must run this release.")
+        }
+        return lines
+    }
+
+    private func losses(in plan: QuorumRecovery.Plan) -> [String] {
+        var lines = [
+            "", "What may be lost:",
+            "  - Changes to topics, configurations and znodes after metadata offset \(plan.metadataEnd)"
+                + (plan.lastChange.milliseconds > 0 ? " (\(utc(plan.lastChange)))." : "."),
+        ]
+        if !plan.inSync.isEmpty {
+            lines.append(
+                "  - \(count(plan.inSync.count, "partition")) with a surviving replica that was in sync at that offset: "
+                    + "acks=1 records, and whatever the cluster committed later without that replica.")
+        }
+        if !plan.outOfSync.isEmpty {
+            lines.append(
+                "  - \(count(plan.outOfSync.count, "partition")) whose surviving replicas were out of sync: "
+                    + "the committed records that they had not copied.")
+            lines += byTopic(plan.outOfSync)
+        }
+        if !plan.unavailable.isEmpty {
+            lines.append(
+                "  - \(count(plan.unavailable.count, "partition")) with no surviving replica: all records.")
+            lines += byTopic(plan.unavailable)
+        }
+        return lines + [""]
+    }
+
+    private func nextSteps(after plan: QuorumRecovery.Plan, survivor: Int32) -> [String] {
+        let rejoin = "move __cluster_metadata-0 out of its first log directory, and start it."
+        var steps = [
+            "Start this broker: needletail start \(file)" + override.map { " --override \($0)" }.joined()
+        ]
+        if !plan.otherBrokers.isEmpty {
+            let ids = plan.otherBrokers.map(\.description).joined(separator: ", ")
+            steps.append("Stop each other broker (\(ids)), \(rejoin)")
+        }
+        if !plan.lostVoters.isEmpty {
+            steps += [
+                "Replace each lost voter under its old node.id and start it; its replicas refill by themselves:\n"
+                    + "       needletail format FILE --cluster-id=\(plan.clusterID) --no-initial-voters\n"
+                    + "     If an old voter still has its disk, do not format it: \(rejoin)",
+                "Restore each vote: needletail cluster add-voter ID --endpoint HOST:PORT",
+            ]
+        }
+        steps.append(
+            "Run 'needletail cluster status' until it reports no problems. "
+                + "Until then, acks=all records may have fewer copies than min.insync.replicas.")
+        return [
+            "Recovered: broker \(survivor) is now the only voter of cluster \(plan.clusterID).", "",
+            "Next steps:",
+        ]
+            + steps.enumerated().map { "  \($0.offset + 1). \($0.element)" }
+    }
+
+    private func byTopic(_ partitions: [TopicPartition]) -> [String] {
+        Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }.map { topic, partitions in
+            "      " + partitions.map(\.partition).sorted().map { "\(topic)-\($0)" }.joined(separator: ", ")
+        }
+    }
+
+    private func utc(_ timestamp: Timestamp) -> String {
+        var seconds = time_t(timestamp.milliseconds / 1000)
+        var parts = tm()
+        gmtime_r(&seconds, &parts)
+        var text = [UInt8](repeating: 0, count: 64)
+        let length = strftime(&text, text.count, "%Y-%m-%d %H:%M:%S UTC", &parts)
+        return String(decoding: text[..<length], as: UTF8.self)
+    }
+}

@@ -1,0 +1,120 @@
+import ArgumentParser
+import Client
+import Messages
+import Metadata
+import Vocabulary
+
+struct ClusterUpgrade: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "upgrade", abstract: "Show or finalize the cluster's metadata.version.",
+        discussion: """
+            Restart the brokers on the new release one at a time, waiting for /ready after each, and then \
+            finalize. Until then any broker can be rolled back. Finalizing cannot be undone.
+
+            Examples:
+              needletail cluster upgrade
+              needletail cluster upgrade --finalize --dry-run
+              needletail cluster upgrade --finalize
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Flag(help: "Raise metadata.version to the latest level that this binary supports.") var finalize = false
+    @Flag(help: "With --finalize, only check that it would succeed.") var dryRun = false
+    @Flag(help: "Print JSON.") var json = false
+
+    private static let latest = MetadataVersion.latest.rawValue
+    private static let settleMs: Int64 = 5000
+
+    func validate() throws {
+        if dryRun, !finalize { throw ValidationError("--dry-run requires --finalize.") }
+    }
+
+    func run() throws {
+        let session = AdminSession(connection)
+        let survey = try VersionSurvey(session)
+        let isPending = survey.finalized < Self.latest
+        let applies = finalize && !dryRun
+        let obstacle =
+            isPending ? try outdatedBrokers(survey) ?? update(session, validateOnly: !applies) : nil
+        let changed = isPending && applies && obstacle == nil
+        if changed { try awaitPropagation(session) }
+        report(survey, obstacle: obstacle, changed: changed)
+        if finalize, let obstacle {
+            throw Failure.failed("cannot finalize metadata.version \(Self.latest): \(obstacle)")
+        }
+    }
+
+    /// Checked here too, because a controller of an older release does not know the feature.
+    private func outdatedBrokers(_ survey: VersionSurvey) -> String? {
+        let outdated = survey.supported.filter { $0.value.max < Self.latest }.keys.sorted()
+        if outdated.isEmpty { return nil }
+        return "restart \(outdated.map { "broker \($0)" }.joined(separator: ", ")) on the new release first"
+    }
+
+    /// - Returns: why the controller refused, or nil.
+    private func update(_ session: AdminSession, validateOnly: Bool) throws -> String? {
+        var update = UpdateFeaturesRequest.FeatureUpdateKey()
+        (update.feature, update.maxVersionLevel) = (MetadataVersion.feature, Self.latest)
+        var request = UpdateFeaturesRequest()
+        request.featureUpdates = [update]
+        request.validateOnly = validateOnly
+        request.timeoutMs = Int32(clamping: connection.requestTimeout)
+        let limit = now().adding(milliseconds: Self.settleMs)
+        repeat {
+            let response = try asking { try session.call(request, to: .any, versionMin: 1) }
+            switch ErrorCode.of(response.errorCode) {
+            case .none: return nil
+            case .notController: try session.pause()
+            case let code: return response.errorMessage ?? code.name
+            }
+        } while now() < limit
+        return QuorumView.noLeader
+    }
+
+    /// So that the next command sees the new level on any broker. The level is committed either way.
+    private func awaitPropagation(_ session: AdminSession) throws {
+        let limit = now().adding(milliseconds: Self.settleMs)
+        while now() < limit, try !VersionSurvey(session).isSettled { try session.pause() }
+    }
+
+    private func report(_ survey: VersionSurvey, obstacle: String?, changed: Bool) {
+        let level = changed ? Self.latest : survey.finalized
+        let canFinalize = level < Self.latest && obstacle == nil
+        var rows = [["broker", "address", "state", "supports"]]
+        var objects: [JSON] = []
+        for broker in survey.cluster.brokers.sorted(by: { $0.brokerId < $1.brokerId }) {
+            let range = survey.supported[broker.brokerId]
+            let state = broker.isFenced ? "fenced" : range == nil ? "unreachable" : "up"
+            rows.append([
+                "\(broker.brokerId)", "\(broker.host):\(broker.port)", state,
+                range.map { "\($0.min)..\($0.max)" } ?? "unknown",
+            ])
+            objects.append(
+                .object([
+                    ("id", .int(Int64(broker.brokerId))), ("state", .string(state)),
+                    ("minVersion", range.map { .int(Int64($0.min)) } ?? .null),
+                    ("maxVersion", range.map { .int(Int64($0.max)) } ?? .null),
+                ]))
+        }
+        if json {
+            return print(
+                JSON.object([
+                    ("feature", .string(MetadataVersion.feature)), ("finalizedVersion", .int(Int64(level))),
+                    ("latestVersion", .int(Int64(Self.latest))), ("canFinalize", .bool(canFinalize)),
+                    ("blockedBy", obstacle.map(JSON.string) ?? .null), ("changed", .bool(changed)),
+                    ("brokers", .array(objects)),
+                ]))
+        }
+        print("metadata.version \(level) is finalized; this binary supports up to \(Self.latest)")
+        printTable(rows)
+        if let obstacle {
+            if !finalize { print("metadata.version \(Self.latest) cannot be finalized yet: \(obstacle)") }
+        } else if canFinalize {
+            print(
+                "metadata.version \(Self.latest) can be finalized: "
+                    + "run 'needletail cluster upgrade --finalize'; there is no rollback afterwards")
+        } else {
+            print(changed ? "finalized metadata.version \(level)" : "the cluster is up to date")
+        }
+    }
+}

@@ -1,0 +1,90 @@
+import Client
+import Messages
+import Metadata
+import Vocabulary
+import Wire
+
+/// Collects the facts for `cluster status`. Only the last request needs a quorum.
+struct StatusSurvey {
+    let controller: Int32
+    private(set) var facts = ClusterDiagnosis.Facts()
+    private let session: AdminSession
+
+    /// Longer than an election takes.
+    private static let quorumMs: Int64 = 3000
+    private static let factorProperties = [
+        TopicName.consumerOffsets: "offsets.topic.replication.factor",
+        TopicName.transactionState: "transaction.state.log.replication.factor",
+    ]
+
+    init(_ connection: ConnectionOptions) throws {
+        let session = AdminSession(connection)
+        self.session = session
+        if connection.requestTimeout == ConnectionOptions.defaultTimeoutMs {
+            try session.requireStartedBroker()
+        }
+        facts.topics = try asking { try session.refresh(topics: nil) }.topics
+        let versions = try VersionSurvey(session)
+        controller = versions.cluster.controllerId
+        facts.clusterID = versions.cluster.clusterId
+        facts.brokers = versions.cluster.brokers.map(\.brokerId)
+        facts.fenced = versions.cluster.brokers.filter(\.isFenced).map(\.brokerId)
+        facts.unreachable = versions.unreachable
+        facts.metadataVersion = versions.finalized
+        facts.supportedMetadataVersion = versions.supported.values.map(\.max).max() ?? versions.finalized
+        let responding = versions.supported.keys.sorted()
+        try readMinInSync()
+        if let id = responding.contains(controller) ? controller : responding.first {
+            try readInternalFactors(from: id)
+        }
+        try readDirectories(of: responding)
+        facts.quorum = try QuorumView(session, withinMs: Self.quorumMs)?.partition
+    }
+
+    private mutating func readMinInSync() throws {
+        let degraded = facts.topics.filter {
+            $0.value.partitions.contains { $0.isr.count < $0.replicas.count }
+        }
+        if degraded.isEmpty { return }
+        var request = AdminRequests.describeTopicConfigs(degraded.keys.sorted())
+        for index in request.resources.indices {
+            request.resources[index].configurationKeys = ["min.insync.replicas"]
+        }
+        for result in try asking({ try session.call(request, to: .any) }).results {
+            facts.minInSync[result.resourceName] = result.configs.first?.value.flatMap { Int($0) }
+        }
+    }
+
+    private mutating func readInternalFactors(from id: Int32) throws {
+        var request = AdminRequests.describeConfigs(AdminRequests.brokerResource, [String(id)])
+        request.resources[0].configurationKeys = Self.factorProperties.values.sorted()
+        let configs = try call(request, on: [id])[id]?.results.first?.configs ?? []
+        facts.internalFactors = Self.factorProperties.compactMapValues { name in
+            configs.first { $0.name == name }?.value.flatMap { Int($0) }
+        }
+    }
+
+    private mutating func readDirectories(of brokers: [Int32]) throws {
+        var request = DescribeLogDirsRequest()
+        request.topics = []
+        facts.offlineDirectories = try call(request, on: brokers).mapValues {
+            $0.results.filter { $0.errorCode != 0 }.map(\.logDir)
+        }
+    }
+
+    /// Records the brokers that do not respond as unreachable.
+    private mutating func call<Request: RequestMessage>(_ request: Request, on brokers: [Int32]) throws
+        -> [Int32: Request.Response]
+    {
+        let results = try session.callEach(
+            request, to: brokers.map { .broker(BrokerID($0)) }, withinMs: VersionSurvey.responseMs)
+        var responses: [Int32: Request.Response] = [:]
+        for (id, result) in zip(brokers, results) {
+            switch result {
+            case .success(let response): responses[id] = response
+            case .failure(let error): facts.unreachable[id] = "\(error)"
+            }
+        }
+        return responses
+    }
+}

@@ -1,0 +1,48 @@
+import Client
+import Messages
+import Metadata
+import Vocabulary
+
+/// The registered brokers, and the levels of metadata.version that each one reports (KIP-584).
+struct VersionSurvey {
+    let cluster: DescribeClusterResponse
+    /// The highest level that any broker knows to be finalized.
+    let finalized: Int16
+    /// Whether every responding broker has applied that level.
+    let isSettled: Bool
+    private(set) var supported: [Int32: (min: Int16, max: Int16)] = [:]
+    /// Unfenced brokers that did not respond, with the reason.
+    private(set) var unreachable: [Int32: String] = [:]
+
+    /// A hung broker must not delay the report on the others.
+    static let responseMs: Int64 = 2000
+    /// Releases that predate the feature do not report it.
+    private static let implied = MetadataVersion.initial.rawValue
+
+    init(_ session: AdminSession) throws {
+        cluster = try asking {
+            try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any)
+        }
+        var request = ApiVersionsRequest()
+        (request.clientSoftwareName, request.clientSoftwareVersion) = ("needletail", "1")
+        var levels = [Self.level(in: try asking { try session.call(request, to: .any) })]
+        let running = cluster.brokers.filter { !$0.isFenced }.map(\.brokerId)
+        let results = try session.callEach(
+            request, to: running.map { .broker(BrokerID($0)) }, withinMs: Self.responseMs)
+        for (id, result) in zip(running, results) {
+            switch result {
+            case .failure(let error): unreachable[id] = "\(error)"
+            case .success(let response):
+                let range = response.supportedFeatures.first { $0.name == MetadataVersion.feature }
+                supported[id] = (range?.minVersion ?? Self.implied, range?.maxVersion ?? Self.implied)
+                levels.append(Self.level(in: response))
+            }
+        }
+        finalized = levels.max()!
+        isSettled = levels.min() == finalized
+    }
+
+    private static func level(in response: ApiVersionsResponse) -> Int16 {
+        response.finalizedFeatures.first { $0.name == MetadataVersion.feature }?.maxVersionLevel ?? implied
+    }
+}

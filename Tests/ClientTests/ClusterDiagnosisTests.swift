@@ -1,0 +1,109 @@
+import Messages
+import Testing
+import Vocabulary
+
+@testable import Client
+
+private let oldDisk = UUID128(high: 1, low: 1)
+private let newDisk = UUID128(high: 2, low: 2)
+
+private func replica(_ id: Int32, on disk: UUID128 = oldDisk, heardAt: Int64 = 60_000)
+    -> DescribeQuorumResponse.ReplicaState
+{
+    var state = DescribeQuorumResponse.ReplicaState()
+    (state.replicaId, state.replicaDirectoryId, state.logEndOffset) = (id, disk, 100)
+    (state.lastFetchTimestamp, state.lastCaughtUpTimestamp) = (heardAt, heardAt)
+    return state
+}
+
+/// Voters 1 and 2 are healthy.
+private func quorum(
+    voter: DescribeQuorumResponse.ReplicaState? = nil, observer: DescribeQuorumResponse.ReplicaState? = nil
+) -> DescribeQuorumResponse.PartitionData {
+    var quorum = DescribeQuorumResponse.PartitionData()
+    (quorum.leaderId, quorum.highWatermark) = (1, 100)
+    quorum.currentVoters = [replica(1), replica(2), voter].compactMap { $0 }
+    quorum.observers = [observer].compactMap { $0 }
+    return quorum
+}
+
+struct ClusterDiagnosisTests {
+    private func diagnose(_ change: (inout ClusterDiagnosis.Facts) -> Void) -> ClusterDiagnosis {
+        var facts = ClusterDiagnosis.Facts()
+        facts.brokers = [1, 2, 3]
+        facts.quorum = quorum(voter: replica(3))
+        facts.topics["t"] = .init(partitions: [.init(leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3])])
+        facts.minInSync["t"] = 2
+        change(&facts)
+        return ClusterDiagnosis(facts)
+    }
+
+    private func codes(_ change: (inout ClusterDiagnosis.Facts) -> Void) -> [String] {
+        let diagnosis = diagnose(change)
+        return diagnosis.problems.map(\.code) + diagnosis.notes.map { "note \($0.code)" }
+    }
+
+    @Test func `a healthy cluster has no findings`() { #expect(codes { _ in } == []) }
+
+    @Test func `quorum problems are told apart`() {
+        let (dead, replaced) = (replica(3, heardAt: 0), replica(3, on: newDisk))
+        var lagging = replica(3)
+        (lagging.logEndOffset, lagging.lastCaughtUpTimestamp) = (5, 0)
+        #expect(codes { $0.quorum = nil } == ["no_quorum"])
+        #expect(codes { $0.quorum = quorum(voter: dead) } == ["dead_voter"])
+        #expect(codes { $0.quorum = quorum(voter: lagging) } == ["lagging_voter"])
+        #expect(codes { $0.quorum = quorum(voter: dead, observer: replaced) } == ["replaced_voter"])
+        #expect(codes { $0.quorum = quorum(voter: replaced, observer: dead) } == [])
+        #expect(codes { $0.quorum = quorum() } == ["note few_voters"])
+    }
+
+    @Test func `broker problems are told apart`() {
+        #expect(codes { $0.fenced = [3] } == ["fenced_broker"])
+        #expect(codes { $0.unreachable[3] = "refused" } == ["unreachable_broker"])
+        #expect(codes { $0.brokers = [1, 2] } == ["missing_broker"])
+        #expect(codes { $0.offlineDirectories = [1: [], 2: ["/data"]] } == ["offline_log_dir"])
+        #expect(codes { $0.supportedMetadataVersion = 2 } == ["note upgrade_not_finalized"])
+    }
+
+    @Test func `partition problems name the partitions and the brokers to bring back`() {
+        let isrs: [[Int32]] = [[], [1]] + Array(repeating: [1, 2], count: 5)
+        let diagnosis = diagnose {
+            $0.topics["t"]?.partitions = isrs.map {
+                .init(leader: BrokerID($0.first ?? -1), replicas: [1, 2, 3], isr: $0)
+            }
+        }
+        let expected = [
+            "1 partition is without a leader: t-0.", "2 partitions are below min.insync.replicas: t-0, t-1.",
+            "7 partitions are under-replicated: t-0, t-1, t-2, t-3, t-4 and 2 more.",
+        ]
+        #expect(diagnosis.problems.map(\.message) == expected)
+        let lagging = diagnose { $0.topics["t"]?.partitions[0].isr = [1, 2] }
+        #expect(lagging.problems[0].remedy.contains("broker 3 "))
+    }
+
+    @Test func `a small internal topic is a problem only when there are brokers to grow onto`() {
+        #expect(codes { $0.internalFactors["t"] = 3 } == [])
+        #expect(codes { $0.internalFactors["t"] = 4 } == ["note internal_topic_replication"])
+        #expect(
+            codes { ($0.internalFactors["t"], $0.brokers) = (4, [1, 2, 3, 4]) } == [
+                "internal_topic_replication"
+            ])
+    }
+}
+
+struct VoterAdditionTests {
+    @Test func `a replaced disk is waited for, and its dead voter does not count as success`() {
+        var addition = VoterAddition(of: 3, directory: nil)
+        let (dead, replaced) = (replica(3), replica(3, on: newDisk, heardAt: 60_100))
+        #expect(addition.step(quorum(voter: dead)) == .awaitConnection)
+        #expect(addition.step(quorum(voter: dead, observer: replaced)) == .awaitReplacement)
+        #expect(addition.step(quorum(observer: replaced)) == .add(directory: newDisk))
+        #expect(addition.step(quorum(voter: replaced, observer: dead)) == .done)
+    }
+
+    @Test func `an explicit directory is added without waiting for its broker`() {
+        var addition = VoterAddition(of: 3, directory: newDisk)
+        #expect(addition.step(quorum()) == .add(directory: newDisk))
+        #expect(addition.step(quorum(voter: replica(3, heardAt: 60_100))) == .awaitConnection)
+    }
+}
