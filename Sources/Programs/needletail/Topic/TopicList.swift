@@ -55,7 +55,7 @@ struct TopicDelete: ParsableCommand {
     }
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = force ? AdminSession(connection, clientID: InternalTopic.forceDeleteClientID) : AdminSession(connection)
         let response = try asking { try session.call(AdminRequests.deleteTopics(names), versionMax: 5) }
         var failed = false
         for topic in response.responses {
