@@ -36,7 +36,9 @@ extension Controller {
                     + "\(Self.valueBytesMax) bytes.")
         }
         switch resource.kind {
-        case .topic: try check(topicValues: values)
+        case .topic:
+            try check(topicValues: values)
+            for name in changed { try InternalTopic(named: resource.name)?.checkChange(of: name, to: values[name]) }
         case .broker:
             try checkInSyncMin(values, changed: changed, of: resource)
             try check(brokerValues: values, changed: changed, of: resource)

@@ -44,6 +44,7 @@ extension Controller {
                 "The topic \(topic.name) currently has \(topic.partitionCount) partition(s); "
                     + "\(request.count) would not be an increase.")
         }
+        if let rules = InternalTopic(named: topic.name) { throw rules.repartitionError }
         let more = Int(request.count - topic.partitionCount)
         let existing = image.partitions(of: topic)
         let factor = existing.first?.replicas.count ?? 1

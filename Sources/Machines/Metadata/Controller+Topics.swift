@@ -80,7 +80,11 @@ extension Controller {
         _ topic: NewTopic, in draft: inout Draft, _ chance: inout SeededGenerator, at now: Timestamp
     ) throws(MetadataError) -> CreatedTopic {
         try checkName(topic.name, in: draft.image)
-        let values = try checkTopicConfigs(topic.configs)
+        var values = try checkTopicConfigs(topic.configs)
+        if let rules = InternalTopic(named: topic.name) {
+            for (name, value) in values { try rules.checkChange(of: name, to: value) }
+            values += rules.pinnedConfigs.filter { pinned in !topic.configs.contains { $0.name == pinned.name } }
+        }
         var own = SeededGenerator(seed: chance.next())
         let placed = try place(topic, chance: own.split())
         var id = TopicID(using: &own)
@@ -111,6 +115,10 @@ extension Controller {
             throw MetadataError(
                 .invalidTopicException,
                 "Topic '\(name)' collides with existing topic: \(image.topics[other]?.name ?? "")")
+        }
+        // It would keep the internal topic from being created.
+        if let key = TopicName.collisionKey(name), key != name, TopicName.isInternal(key) {
+            throw MetadataError(.invalidTopicException, "Topic '\(name)' collides with internal topic: \(key)")
         }
     }
 
@@ -165,25 +173,16 @@ extension Controller {
 
     /// What a topic made without being described looks like. Kafka's own topics have parameters of their own.
     private func defaults(of name: String) -> NewTopic {
-        let prefix: String
-        switch name {
-        case TopicName.consumerOffsets: prefix = "offsets.topic"
-        case TopicName.transactionState: prefix = "transaction.state.log"
-        case TopicName.shareGroupState: prefix = "share.coordinator.state.topic"
-        default: return NewTopic(name: name)
-        }
+        guard let prefix = InternalTopic(named: name)?.propertyPrefix else { return NewTopic(name: name) }
         var values: [(name: String, value: String?)] = [
-            ("cleanup.policy", "compact"), ("compression.type", "producer"),
-            ("segment.bytes", configs.text("\(prefix).segment.bytes")),
-            // What coordinators decide is always on the disk before they say so.
-            ("write.caching", "false"),
+            ("compression.type", "producer"), ("segment.bytes", configs.text("\(prefix).segment.bytes")),
         ]
         if ConfigCatalogue.broker["\(prefix).min.isr"] != nil {
             values.append(("min.insync.replicas", configs.text("\(prefix).min.isr")))
         }
         return NewTopic(
             name: name, partitionCount: Int32(configs.number("\(prefix).num.partitions")),
-            replicationFactor: Int16(min(configs.number("\(prefix).replication.factor"), max(1, image.brokers.count))), configs: values)
+            replicationFactor: Int16(min(configs.number("\(prefix).replication.factor"), max(1, placeableBrokers.count))), configs: values)
     }
 
     // MARK: Deleting one

@@ -46,6 +46,7 @@ extension ControlLoop {
             result.replicationFactor = topic.replicationFactor
             if tellsConfigs {
                 var own: TreeDictionary<String, String> = [:]
+                for (name, value) in InternalTopic(named: topic.name)?.pinnedConfigs ?? [] { own[name] = value }
                 for config in asked[topic.name]?.configs ?? [] { own[config.name] = config.value }
                 result.configs = configs(own)
             }

@@ -9,7 +9,12 @@ extension ControlLoop {
         var results: [DeleteTopicsResponse.DeletableTopicResult] = []
         var wanted: [TopicReference] = []
         let states = request.ticket.apiVersion >= 6 ? message.topics : message.topicNames.map(Self.state)
+        let isForced = request.clientID == InternalTopic.forceDeleteClientID
         for state in states {
+            if !isForced, let name = state.name ?? image.topic(state.topicId)?.name, let rules = InternalTopic(named: name) {
+                results.append(Self.result(name, state.topicId, rules.deletionError))
+                continue
+            }
             switch (state.name, state.topicId) {
             case (let name?, .zero): wanted.append(.name(name))
             case (nil, let id) where id != .zero: wanted.append(.id(id))

@@ -1,0 +1,78 @@
+import Vocabulary
+
+/// A topic that holds coordinator state, and the rules that protect that state from admin requests.
+package struct InternalTopic: Sendable {
+    let name: String
+    /// Prefix of the broker properties that configure the topic.
+    let propertyPrefix: String
+    private let contents: String
+
+    /// DeleteTopics accepts internal topics only from this `client.id`.
+    ///
+    /// It guards against mistakes and is not access control.
+    package static let forceDeleteClientID = "needletail-force-delete"
+
+    static let all = [
+        InternalTopic(
+            TopicName.consumerOffsets, "offsets.topic", holds: "groups and their committed offsets"),
+        InternalTopic(TopicName.transactionState, "transaction.state.log", holds: "transactions"),
+        InternalTopic(
+            TopicName.shareGroupState, "share.coordinator.state.topic", holds: "share group offsets"),
+    ]
+
+    private init(_ name: String, _ propertyPrefix: String, holds contents: String) {
+        self.name = name
+        self.propertyPrefix = propertyPrefix
+        self.contents = contents
+    }
+
+    package init?(named name: String) {
+        guard let topic = Self.all.first(where: { $0.name == name }) else { return nil }
+        self = topic
+    }
+
+    /// Configs that are always set on the topic itself, so that broker defaults do not apply.
+    package var pinnedConfigs: [(name: String, value: String)] {
+        let common = [("cleanup.policy", "compact"), ("write.caching", "false")]
+        return TopicName.inheritsUncleanElection(name)
+            ? common : common + [("unclean.leader.election.enable", "false")]
+    }
+
+    /// Refuses a config change that could lose state.
+    ///
+    /// Unclean elections may be enabled explicitly, as a last resort. A nil value removes the config.
+    func checkChange(of config: String, to value: String?) throws(MetadataError) {
+        guard let pinned = pinnedConfigs.first(where: { $0.name == config }) else { return }
+        var settings = TopicSettings()
+        for (name, value) in pinnedConfigs { settings.set(name, value) }
+        if let value {
+            settings.set(config, value)
+            if settings.cleanupCompact, !settings.cleanupDelete, !settings.writeCaching { return }
+        }
+        let cause = value == nil ? "inheriting the broker default" : "another value"
+        throw MetadataError(
+            .invalidConfig,
+            "Internal topic \(name) must keep \(config)=\(pinned.value): \(cause) could lose \(contents).")
+    }
+
+    package var deletionError: MetadataError {
+        MetadataError(
+            .policyViolation,
+            "Deleting internal topic \(name) would lose all \(contents). "
+                + "To do so anyway, run: needletail topic delete --force \(name)")
+    }
+
+    var repartitionError: MetadataError {
+        MetadataError(
+            .policyViolation,
+            "Cannot add partitions to internal topic \(name): \(contents) are located by the partition count and would be lost. "
+                + "Set \(propertyPrefix).num.partitions before the topic is created.")
+    }
+}
+
+extension TopicName {
+    /// Whether the broker default of `unclean.leader.election.enable` applies to the topic.
+    ///
+    /// A transaction coordinator that lost a commit decision could abort a partly committed transaction.
+    package static func inheritsUncleanElection(_ name: String) -> Bool { name != transactionState }
+}
