@@ -44,11 +44,10 @@ package struct LeaderReplica: Sendable {
         case configured(writeCaching: Bool, inSyncMin: Int)
         case reported(by: BrokerID, FollowerReport, at: Instant)
         /// What the controller committed, this broker aside.
-        case committed(followers: [BrokerID], isr: [BrokerID])
+        /// `inSyncLimit` caps `min.insync.replicas`; it changes in the same step as the ISR.
+        case committed(followers: [BrokerID], isr: [BrokerID], inSyncLimit: Int32? = nil)
         /// What was proposed is not granted, for certain.
         case refused(at: Instant)
-        /// Nobody will say what became of the last proposal: it may be granted, and who is to join is waited for.
-        case unanswered
         /// Who has been behind for longer than `lagMaxMs` is not in sync (`replica.lag.time.max.ms`).
         case looked(at: Instant, lagMaxMs: Int64)
         /// The log begins later now (DeleteRecords, retention).
@@ -80,6 +79,7 @@ package struct LeaderReplica: Sendable {
     private let termStart: Offset
     private var writeCaching: Bool
     private var inSyncMin: Int
+    private var inSyncLimit = Int.max
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
     private var isProposing = false
     /// Not before that: the controller has just refused.
@@ -111,13 +111,14 @@ package struct LeaderReplica: Sendable {
             durableOffset = max(durableOffset, upTo)
         case .configured(let writeCaching, let inSyncMin): (self.writeCaching, self.inSyncMin) = (writeCaching, inSyncMin)
         case .reported(let id, let report, let now): return reported(by: id, report, at: now)
-        case .committed(let ids, let isr): committed(ids, isr)
+        case .committed(let ids, let isr, let limit):
+            inSyncLimit = limit.map { Int($0) } ?? .max
+            committed(ids, isr)
         case .refused(let now):
             isProposing = false
             proposesFrom = now.adding(milliseconds: pauseMs)
             pauseMs = min(2 * pauseMs, Self.pauseMaxMs)
             for i in followers.indices where followers[i].standing == .joining { followers[i].standing = .out }
-        case .unanswered: isProposing = false
         case .looked(let now, let lagMaxMs): return looked(at: now, lagMaxMs)
         case .startMoved(let start):
             if start > highWatermark {
@@ -195,6 +196,9 @@ package struct LeaderReplica: Sendable {
     /// And how many of them are in sync.
     package var inSyncCount: Int { 1 + followers.count { $0.standing == .inSync } }
 
+    /// The smallest ISR that can commit records, given the topic's `min.insync.replicas`.
+    package func requiredInSync(_ configured: Int) -> Int { min(configured, min(count, inSyncLimit)) }
+
     /// It should be in sync, and the controller has not agreed yet: it is to be asked again.
     package func isJoining(_ id: BrokerID) -> Bool { followers.contains { $0.id == id && joins($0) } }
 
@@ -210,7 +214,7 @@ package struct LeaderReplica: Sendable {
 
     /// While too few are in sync it stands still: what they alone have could be lost with them (KIP-966).
     private mutating func advanceHighWatermark() -> [Effect] {
-        guard inSyncCount >= min(inSyncMin, count) else { return [] }
+        guard inSyncCount >= requiredInSync(inSyncMin) else { return [] }
         var lowest = writeCaching ? endOffset : durableOffset
         let counts = { (standing: Standing) in standing == .inSync || standing == .joining && !Canary.passesJoining.isChosen }
         for follower in followers where counts(follower.standing) { lowest = min(lowest, position(of: follower)) }

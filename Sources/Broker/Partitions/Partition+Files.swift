@@ -17,6 +17,8 @@ extension Partition {
         fileprivate var unsyncedBytes = 0
         /// So much is appended that one sync after the other costs less than to write it twice.
         fileprivate var isBusy = false
+        /// The data loop that appended last.
+        fileprivate var lastWriter: LoopID?
 
         init(log: Log?, writeCaching: Bool) {
             self.log = log
@@ -48,7 +50,7 @@ extension Partition {
                 do throws(DiskError) {
                     return try log.beginSync(checkpoint: true)
                 } catch {
-                    guard error.reason == .noSpace else { throw error }
+                    guard error.isResourceShortage else { throw error }
                 }
             }
             return try log.beginSync()
@@ -71,6 +73,8 @@ extension Partition {
         /// How often the log had been cut.
         package var cuts = 0
         package var startOffset: Offset = 0
+        /// The partition was taken offline during the write.
+        var wentOffline = false
     }
 
     /// Why nothing may be written here now, whatever it is.
@@ -79,7 +83,7 @@ extension Partition {
     package func refusalToWrite(inSyncMin: Int) -> Failure? {
         standing.withLock { standing in
             if let refusal = standing.refusalToWrite(id) { return refusal }
-            let missing = min(inSyncMin, standing.replicaCount) - standing.inSyncCount
+            let missing = standing.requiredInSync(inSyncMin) - standing.inSyncCount
             if missing <= 0 { return nil }
             return Failure(
                 code: .notEnoughReplicas,
@@ -91,7 +95,7 @@ extension Partition {
     /// - Parameter expected: they make sense in that leadership alone.
     package func append(_ items: inout [AppendItem], in expected: LeaderEpoch? = nil, awaits: Bool, loop: LoopID, now: Timestamp) -> Appended {
         files.withLock { files in
-            // `become` takes the same lock first: the role stays as it is while records are written.
+            // `become` takes the same lock first: only `takeOffline` changes the role while records are written.
             let (refusal, epoch) = standing.withLock { ($0.refusalToWrite(id), $0.leaderEpoch) }
             if let refusal { return Appended(failure: refusal) }
             if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "\(id) was led elsewhere meanwhile")) }
@@ -102,7 +106,10 @@ extension Partition {
             } catch {
                 return Appended(failure: Self.failure(of: error, id))
             }
-            return appended(&files, log, since: before, awaits: awaits, loop: loop)
+            var result = appended(&files, log, since: before, awaits: awaits, loop: loop)
+            // Waiters were woken when it went offline; one that registered now would wait for its timeout.
+            if result.wentOffline, result.failure == nil { result.failure = standing.withLock { $0.refusal(id) } }
+            return result
         }
     }
 
@@ -121,6 +128,7 @@ extension Partition {
         var result = Appended()
         result.startOffset = log.startOffset
         var isContinuous = true
+        files.lastWriter = loop
         if hasGrown, isUrgent, !files.writeCaching { result.journalWrite = journal(&files, log, waiter: loop) }
         standing.withLock { standing in
             if hasGrown {
@@ -131,9 +139,10 @@ extension Partition {
                 result.followers = standing.takeGrowthLoops()
             }
             (result.highWatermark, result.cuts) = (standing.highWatermark, standing.cuts)
+            result.wentOffline = standing.reader == nil
             if awaits, standing.isAwaited(logEnd: end) { standing.waitingLoops |= loop.bit }
         }
-        if !hasGrown { return result }
+        if !hasGrown || result.wentOffline { return result }
         // Nobody may read here who would do it.
         if log.hasTransactions { _ = log.reader.lastStableOffset(highWatermark: result.highWatermark) }
         noteChange()
@@ -190,32 +199,64 @@ extension Partition {
 
     /// A sync asked for in `loop` is done; what came in meanwhile is the next.
     package func syncCompleted(_ sync: LogSync, loop: LoopID) -> Synced {
-        files.withLock { files in
-            files.isSyncing = false
-            if files.unsyncedBytes < Self.journaledBytesMax / 3 { files.isBusy = false }
-            guard let log = files.log else { return Synced() }
-            defer { noteChange() }
-            var synced = Synced()
-            do throws(DiskError) {
-                let inFiles = min(try log.syncCompleted(sync), log.endOffset)
-                let isContinuous = standing.withLock { standing in
-                    standing.durable.filesSynced(upTo: inFiles)
-                    synced.wake = standing.durableMoved()
-                    return standing.durable.isContinuous
+        files.withLock { complete(sync, &$0, nextIn: loop) }
+    }
+
+    /// A step of an fsync that the control loop drives. Both may write small files.
+    package enum SyncStep: Sendable {
+        case begin
+        case complete(LogSync)
+    }
+
+    /// - Returns: nil while a write is in progress; the step must then be repeated.
+    package func tryRun(_ step: SyncStep) -> Synced? {
+        files.withLockIfAvailable { files in
+            switch step {
+            // Producers may wait for the next fsync, and their own loop completes it sooner.
+            case .complete(let sync): return complete(sync, &files, nextIn: files.lastWriter ?? .control)
+            case .begin:
+                do throws(DiskError) {
+                    dropLogIfOffline(&files)
+                    return Synced(sync: try files.nextSync(of: self, loop: .control, isAwaited: true))
+                } catch {
+                    return Synced(diskError: error)
                 }
-                synced.sync = try files.nextSync(of: self, loop: loop, isAwaited: !isContinuous && !files.writeCaching)
-            } catch {
-                // Who waits for what is durable by now is woken all the same: nobody else will.
-                synced.diskError = error
             }
-            return synced
         }
+    }
+
+    private func complete(_ sync: LogSync, _ files: inout Files, nextIn loop: LoopID) -> Synced {
+        files.isSyncing = false
+        if files.unsyncedBytes < Self.journaledBytesMax / 3 { files.isBusy = false }
+        dropLogIfOffline(&files)
+        guard let log = files.log else { return Synced() }
+        defer { noteChange() }
+        var synced = Synced()
+        do throws(DiskError) {
+            let inFiles = min(try log.syncCompleted(sync), log.endOffset)
+            let isContinuous = standing.withLock { standing in
+                standing.durable.filesSynced(upTo: inFiles)
+                synced.wake = standing.durableMoved()
+                return standing.durable.isContinuous
+            }
+            synced.sync = try files.nextSync(of: self, loop: loop, isAwaited: !isContinuous && !files.writeCaching)
+        } catch {
+            // Who waits for what is durable by now is woken all the same: nobody else will.
+            synced.diskError = error
+        }
+        return synced
+    }
+
+    /// `takeOffline` leaves the log in place when a write is in progress.
+    private func dropLogIfOffline(_ files: inout Files) {
+        if offlineReason != nil { files.log = nil }
     }
 
     /// Asks for a sync of all that is there, whatever the topic's settings (flush.ms, checkpoints, the end of write caching).
     /// With `checkpoint` the indexes too, so that recovery need not look below; if a sync is under way, with the next.
     package func requestSync(loop: LoopID, checkpoint: Bool = false) throws(DiskError) -> SyncRequest? {
         let result: Result<SyncRequest?, DiskError> = files.withLock { files in
+            dropLogIfOffline(&files)
             do throws(DiskError) {
                 return .success(try files.nextSync(of: self, loop: loop, isAwaited: true, checkpoint: checkpoint))
             } catch {
@@ -233,6 +274,7 @@ extension Partition {
         _ body: (Log, _ highWatermark: Offset) throws(LogError) -> Result
     ) throws(Failure) -> Result {
         let outcome: Swift.Result<Result, Failure> = files.withLock { files in
+            dropLogIfOffline(&files)
             guard let log = files.log else {
                 return .failure(standing.withLock { $0.refusal(id) } ?? Failure(code: .kafkaStorageError, message: "\(id)"))
             }

@@ -46,10 +46,17 @@ extension Partition {
         }
     }
 
-    /// The controller did not grant a proposal.
-    /// - Returns: the loops to wake: who was about to join holds nobody up any more.
-    package func proposalRefused(at now: Instant) -> UInt64 {
-        standing.withLock { $0.step(.refused(at: now)) }
+    /// The controller granted a proposal, which resulted in `state`. Ignored unless that proposal is still in flight.
+    /// - Returns: the loops to wake.
+    package func proposalGranted(_ proposal: PartitionProposal, _ state: PartitionState) -> UInt64 {
+        defer { noteChange() }
+        return standing.withLock { $0.granted(proposal, state) }
+    }
+
+    /// The controller refused a proposal. Ignored unless that proposal is still in flight.
+    /// - Returns: the loops to wake: joining followers no longer hold back the high watermark.
+    package func proposalRefused(_ proposal: PartitionProposal, at now: Instant) -> UInt64 {
+        standing.withLock { $0.refused(proposal, at: now) }
     }
 
     /// Notes that a follower waits in `loop` for more records.

@@ -33,11 +33,11 @@ extension Partition {
     /// Another has its log now, and all of it in files.
     package func hasLeft() { standing.withLock { $0.isLeaving = false } }
 
-    /// - Returns: nil when it is offline.
+    /// - Returns: nil when it is offline, or while a write is in progress.
     package func release(_ reason: String) -> Released? {
         defer { noteChange() }
-        return files.withLock { files in
-            guard let log = files.log else { return nil }
+        let released = files.withLockIfAvailable { files -> Released? in
+            guard offlineReason == nil, let log = files.log else { return nil }
             files.log = nil
             return standing.withLock { standing in
                 let before = standing
@@ -45,6 +45,7 @@ extension Partition {
                 return Released(log, before, wake: standing.takeOffline(reason, .notLeaderOrFollower))
             }
         }
+        return released ?? nil
     }
 
     /// - Parameter log: what was released, or a copy of it; all of it is in the files for good.

@@ -24,6 +24,10 @@ extension Partition {
         private(set) var leaderEpoch = LeaderEpoch.unknown
         private var partitionEpoch: Int32 = -1
         private var own = BrokerID.none
+        /// This process has seen the replica in the ISR.
+        private(set) var hasBeenInSync = false
+        /// The leader epoch of the latest unclean election.
+        private(set) var uncleanEpoch: LeaderEpoch?
         /// Everything below is committed, as far as this replica knows.
         private(set) var highWatermark: Offset
         /// What a leader counts of this replica, and a follower tells its leader.
@@ -34,6 +38,8 @@ extension Partition {
         private var replicas: LeaderReplica?
         /// Who should be, by this leader: for the controller.
         private var proposal: [InSyncReplica]?
+        /// The proposal that awaits the controller's response. A newer partition epoch supersedes it.
+        private var proposalInFlight: PartitionProposal?
         /// Loops with acknowledgements or fetches that wait here, a bit each; or, at a follower, the one that copies.
         var waitingLoops: UInt64 = 0
         /// Loops with followers that wait for the log to grow.
@@ -59,7 +65,7 @@ extension Partition {
         var offlineReason: String? { if case .offline(let reason, _) = role { reason } else { nil } }
         /// How many replicas must have a record before it is acknowledged, this one counted.
         var inSyncCount: Int { replicas?.inSyncCount ?? 0 }
-        var replicaCount: Int { replicas?.count ?? 0 }
+        func requiredInSync(_ configured: Int) -> Int { replicas?.requiredInSync(configured) ?? 0 }
         /// Time alone may change who is in sync.
         var isUnsettled: Bool { replicas?.isUnsettled ?? false }
 
@@ -71,11 +77,13 @@ extension Partition {
 
         // MARK: - Changes of the part; each returns the loops to wake
 
-        /// - Parameter isAnswer: it answers a proposal: then it counts even where nothing has changed.
-        mutating func become(_ state: PartitionState, on broker: BrokerID, logEnd: Offset, isAnswer: Bool) -> UInt64 {
-            guard offlineReason == nil, state.partitionEpoch > partitionEpoch - (isAnswer ? 1 : 0) else { return 0 }
+        mutating func become(_ state: PartitionState, on broker: BrokerID, logEnd: Offset) -> UInt64 {
+            guard offlineReason == nil, state.partitionEpoch > partitionEpoch else { return 0 }
             partitionEpoch = state.partitionEpoch
             own = broker
+            proposalInFlight = nil
+            if state.isr.contains(broker) { hasBeenInSync = true }
+            uncleanEpoch = state.uncleanEpoch
             let isNewTerm = state.leaderEpoch > leaderEpoch
             leaderEpoch = max(leaderEpoch, state.leaderEpoch)
             guard state.leader == broker else {
@@ -93,7 +101,35 @@ extension Partition {
                     endOffset: logEnd, durableOffset: durable.value, highWatermark: highWatermark, writeCaching: writeCaching,
                     inSyncMin: inSyncMin)
             }
-            return step(.committed(followers: state.replicas.filter { $0 != broker }, isr: state.isr.filter { $0 != broker }))
+            return applyISR(of: state)
+        }
+
+        private mutating func applyISR(of state: PartitionState) -> UInt64 {
+            let (followers, isr) = (state.replicas.filter { $0 != own }, state.isr.filter { $0 != own })
+            return step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
+        }
+
+        /// Completes a proposal that was granted without a new partition epoch. Other grants take effect in `become`.
+        mutating func granted(_ proposal: PartitionProposal, _ state: PartitionState) -> UInt64 {
+            guard state.partitionEpoch == partitionEpoch, complete(proposal) else { return 0 }
+            return applyISR(of: state)
+        }
+
+        mutating func refused(_ proposal: PartitionProposal, at now: Instant) -> UInt64 {
+            complete(proposal) ? step(.refused(at: now)) : 0
+        }
+
+        /// A response to an earlier proposal must not release the followers that a later one adds: the controller may
+        /// already consider them electable (KIP-497).
+        /// - Returns: whether `proposal` was the one in flight.
+        private mutating func complete(_ proposal: PartitionProposal) -> Bool {
+            let isInFlight = proposalInFlight.map {
+                $0.leaderEpoch == proposal.leaderEpoch && $0.partitionEpoch == proposal.partitionEpoch
+                    && $0.isr.elementsEqual(proposal.isr, by: ==)
+            }
+            guard isInFlight == true || Canary.acceptsStaleISRResponse.isChosen else { return false }
+            proposalInFlight = nil
+            return true
         }
 
         mutating func takeOffline(_ reason: String, _ code: ErrorCode = .kafkaStorageError) -> UInt64 {
@@ -110,7 +146,6 @@ extension Partition {
             (waitingLoops, growthLoops) = (0, 0)
             cuts += 1
             isClosing = false
-            _ = step(.unanswered)
             _ = step(.synced(upTo: durable.value))
         }
 
@@ -195,9 +230,10 @@ extension Partition {
         mutating func takeProposal(_ key: TopicIDPartition) -> PartitionProposal? {
             guard let members = proposal else { return nil }
             proposal = nil
-            return PartitionProposal(
+            proposalInFlight = PartitionProposal(
                 partition: key, leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch,
                 isr: [(own, -1)] + members.map { ($0.broker, $0.epoch) })
+            return proposalInFlight
         }
 
         // MARK: - Who may

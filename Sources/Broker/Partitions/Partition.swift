@@ -9,7 +9,7 @@ package import Vocabulary
 /// Any loop may call any method; what is to be done outside comes back as a value: which loops to wake, what to sync. Two locks. The
 /// *log's* is held while files are written, which can take as long as the disk likes. The *standing's* is held for nanoseconds: readers
 /// need no other, so a write that stalls stalls none of them. The log's may be held while the standing's is taken, never the other way
-/// round, and never those of two partitions.
+/// round, and never those of two partitions. The control loop never waits for the log's lock, except at shutdown.
 package final class Partition: Sendable {
     package let id: TopicPartition
     package let topicID: TopicID
@@ -70,14 +70,13 @@ package final class Partition: Sendable {
 
     /// Takes the part that the controller committed for this broker. The only place where a part changes, but for `takeOffline`.
     ///
-    /// - Parameter isAnswer: it answers a proposal of this leader's.
     /// - Returns: the loops to wake: who waits here may have to look elsewhere now. Nil: someone is writing to the log, and on a disk that hangs that may
     ///   take for ever; nothing has changed, and it is to be tried again.
-    package func become(_ state: PartitionState, on broker: BrokerID, isAnswer: Bool = false) -> UInt64? {
+    package func become(_ state: PartitionState, on broker: BrokerID) -> UInt64? {
         let wake: UInt64?? = files.withLockIfAvailable { files in
             guard let log = files.log else { return 0 }
             let end = log.endOffset
-            return standing.withLock { $0.become(state, on: broker, logEnd: end, isAnswer: isAnswer) }
+            return standing.withLock { $0.become(state, on: broker, logEnd: end) }
         }
         guard case .some(let wake?) = wake else { return nil }
         noteChange()
@@ -86,14 +85,31 @@ package final class Partition: Sendable {
 
     /// Its disk failed, or it is deleted: no more of it from here on.
     /// - Parameter code: what clients are told: where others have it now they are to ask those.
-    /// - Returns: the loops to wake, so that what waits learns of it; and the log, for closing or renaming, the first time.
-    package func takeOffline(_ reason: String, _ code: ErrorCode = .kafkaStorageError) -> (wake: UInt64, log: Log?) {
+    /// - Returns: the loops to wake, so that what waits learns of it. A write may still be in progress: see `detachLog`.
+    package func takeOffline(_ reason: String, _ code: ErrorCode = .kafkaStorageError) -> (wake: UInt64, wasOnline: Bool) {
+        defer { noteChange() }
+        let result = standing.withLock { standing in
+            let wasOnline = standing.offlineReason == nil
+            return (standing.takeOffline(reason, code), wasOnline)
+        }
+        _ = detachLog()
+        return result
+    }
+
+    /// Drops the log of an offline partition, after which its directory may be renamed.
+    /// - Returns: false while a write is in progress.
+    package func detachLog() -> Bool { files.withLockIfAvailable { $0.log = nil } != nil }
+
+    /// Takes the partition offline after any write in progress.
+    /// - Returns: the loops to wake, and the log to close unless the partition was already offline.
+    package func shutDown() -> (wake: UInt64, log: Log?) {
+        guard offlineReason == nil else { return (0, nil) }
         defer { noteChange() }
         let log = Handed()
         let wake = files.withLock { files in
             log.value = files.log
             files.log = nil
-            return standing.withLock { $0.takeOffline(reason, code) }
+            return standing.withLock { $0.takeOffline("the broker is stopping") }
         }
         return (wake, log.value)
     }
@@ -101,15 +117,17 @@ package final class Partition: Sendable {
     /// Carries the log out of the lock: from there on the caller alone has it.
     private final class Handed: @unchecked Sendable { var value: Log? }
 
+    /// The commit rules change at once. The log's settings change only if no write is in progress.
     /// - Returns: the loops to wake: switching write caching on commits what waited for the disk, and asking for fewer replicas what
-    ///   waited for them.
-    package func configure(_ config: TopicConfig) -> UInt64 {
+    ///   waited for them. Unless `isComplete`, the call must be repeated.
+    package func configure(_ config: TopicConfig) -> (wake: UInt64, isComplete: Bool) {
         defer { noteChange() }
-        return files.withLock { files in
+        let wake = standing.withLock { $0.configure(writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas) }
+        let applied: Void? = files.withLockIfAvailable { files in
             files.log?.config = config.log
             files.writeCaching = config.writeCaching
-            return standing.withLock { $0.configure(writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas) }
         }
+        return (wake, applied != nil)
     }
 
     // MARK: - What is known of it

@@ -16,6 +16,8 @@ struct LogMoves {
     var resumesAt: Instant?
     /// Then it leaves, whoever still waits.
     var leavesBy = Instant(nanoseconds: 0)
+    /// ISR responses that arrived after the partition was released. Its successor still waits for them.
+    var isrResponses: [(result: PartitionResult, proposal: PartitionProposal)] = []
 }
 
 extension ControlLoop {
@@ -68,7 +70,7 @@ extension ControlLoop {
             moves.wanted[key] = nil
             guard let partition = upkeep.partition(key), let from = directories.index(of: partition.disk), from != index,
                 var topic = running[key.topic], let source = directories[from].directory, let directory = directories[index].directory,
-                !directories[index].isOffline, let size = try? partition.withLog({ log, _ in log.sizeBytes })
+                !directories[index].isOffline, let size = partition.reader?.byteCount
             else { continue }
             let disk = directories[index].disk
             // What it left there when it moved away goes first.
@@ -105,6 +107,8 @@ extension ControlLoop {
         case .copying, .finishing, .returning: return  // Abandoned.
         case .returned:
             if let error = move.returnFailure { failed(move.partition.disk, error) }
+            // The log is not durable yet, which its next `Partition` would assume.
+            if move.returnFailure?.reason == .tooManyOpenFiles { return moves.resumesAt = now.instant.adding(milliseconds: 1000) }
             abandon(move)
         case .pausing:
             broker.throttles.logDirectories.charge(move.byteCount, at: now.instant)
@@ -134,7 +138,11 @@ extension ControlLoop {
             moves.resumesAt = now.instant.adding(milliseconds: 1)
             return
         }
-        guard let released = move.partition.release("it moves to \(move.disk.disk.name)") else { return abandon(move) }
+        guard let released = move.partition.release("it moves to \(move.disk.disk.name)") else {
+            guard move.partition.offlineReason == nil else { return abandon(move) }
+            moves.resumesAt = now.instant.adding(milliseconds: BusyPartitions.retryMs)
+            return
+        }
         wake(released.wake, for: move.partition)
         noteFollowing(move.partition)
         move.finish(released)
@@ -157,6 +165,7 @@ extension ControlLoop {
         guard let move = moves.current, let at = moves.resumesAt, at <= now.instant else { return }
         moves.resumesAt = nil
         if case .copied = move.phase { return leave(move) }
+        if case .returned = move.phase { return giveBack(move) }
         move.goOn()
         begin(move)
     }
@@ -208,7 +217,9 @@ extension ControlLoop {
         if topic.published != nil { publish(&topic) }
         running[new.topicID] = topic
         if let state = image.partition(new.topicID, new.id.partition) { assign(state, to: new) }
-        wake(new.configure(topic.config), for: new)  // What changed meanwhile.
+        apply(topic.config, to: new)  // What changed meanwhile.
+        for (result, proposal) in moves.isrResponses { handleISRResponse(result, to: proposal) }
+        moves.isrResponses = []
         noteFollowing(new)
         if disk.standing == .offline { _ = new.takeOffline("the log directory \(disk.disk.name) is offline") }
         return new

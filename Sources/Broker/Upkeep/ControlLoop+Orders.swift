@@ -19,9 +19,8 @@ extension ControlLoop {
             invariantFailed("\(id) was sought in a log directory that could not be opened")
         }
         topic.ordersLeft += 1
-        orders.add(
-            DirectoryOrder(
-                partition: id, topicID: topic.id, disk: directories[index].disk, directory: directory, task: task))
+        let order = DirectoryOrder(partition: id, topicID: topic.id, disk: directories[index].disk, directory: directory, task: task)
+        if !busyPartitions.hold(order) { orders.add(order) }
     }
 
     func beginOrders() {
@@ -64,7 +63,7 @@ extension ControlLoop {
         reconciling.add(order.topicID, partition: order.partition.partition)
         if new.offlineReason != nil { return }
         // So that its directory is there for good before anyone asks, and a stop in order has nothing to wait for.
-        requestSync(of: new)
+        scheduleSync(of: new)
         if old != nil {
             log(
                 .info, "A partition that could not be started before has come up.",

@@ -130,11 +130,7 @@ extension ControlLoop {
 
     private func configure(_ topic: inout RunningTopic, _ config: TopicConfig) {
         topic.config = config
-        for case let partition? in topic.partitions {
-            wake(partition.configure(config), for: partition)
-            // What write caching let pass is made durable now, not with the next append.
-            if !config.writeCaching { requestSync(of: partition) }
-        }
+        for case let partition? in topic.partitions { apply(config, to: partition) }
     }
 
     /// Shows the topic to the data loops, unless they see it so already.
@@ -233,16 +229,18 @@ extension ControlLoop {
             isReleased = move.released != nil
             moves.current = nil
             moves.resumesAt = nil
+            moves.isrResponses = []
             directories[move.index].partitionCount -= 1
             if !directories[move.index].isOffline { order(.discard(move), partition.id, &topic, in: move.index) }
         }
         upkeep.remove(partition)
-        let (loops, log) = partition.takeOffline(why, code)
+        let (loops, wasOnline) = partition.takeOffline(why, code)
         wake(loops, for: partition)
         noteFollowing(partition)
         guard let index = directories.index(of: partition.disk), partition.disk.standing != .offline else { return }
-        if log != nil || isReleased { directories[index].partitionCount -= 1 }
-        order(.retire(delayMs: log?.config.fileDeleteDelayMs ?? 0, mayReturn: image.topics[topic.id] != nil), partition.id, &topic, in: index)
+        if wasOnline || isReleased { directories[index].partitionCount -= 1 }
+        if !partition.detachLog() { busyPartitions.deferRemoval(of: partition) }
+        order(.retire(delayMs: wasOnline ? topic.config.log.fileDeleteDelayMs : 0, mayReturn: image.topics[topic.id] != nil), partition.id, &topic, in: index)
     }
 
     // MARK: - Configurations

@@ -6,34 +6,53 @@ import Vocabulary
 /// Who leads and who follows: told to the partitions here, and to the loops that copy; and what their leaders want of the controller.
 extension ControlLoop {
     /// Gives a partition the part that the controller committed.
-    func assign(_ state: PartitionState, to partition: Partition, isAnswer: Bool = false) {
+    func assign(_ state: PartitionState, to partition: Partition) {
         let before = partition.place
         let ledBefore = partition.epochLed
-        let isAnswer = isAnswer || busyPartitions[partition.key]?.isAnswer ?? false
-        guard let loops = partition.become(state, on: broker.config.nodeID, isAnswer: isAnswer) else {
-            // The next part it gets takes this one's place.
-            busyPartitions[partition.key] = (partition, state, isAnswer)
-            return
+        guard let loops = partition.become(state, on: broker.config.nodeID) else {
+            return busyPartitions.deferState(state, of: partition)
         }
-        busyPartitions[partition.key] = nil
         wake(loops, for: partition)
         let after = partition.place
         if before?.leader != after?.leader || before?.leaderEpoch != after?.leaderEpoch { noteFollowing(partition) }
         if TopicName.isInternal(partition.id.topic), partition.epochLed != ledBefore { haveCoordinatorsMoved = true }
     }
 
-    /// Those whose logs were being written to when they were to get their parts. No disk that hangs holds up the others.
-    func assignBusy() {
-        for (key, waiting) in busyPartitions.sorted(by: { $0.key < $1.key }) {
-            if upkeep.partition(key) === waiting.partition {
-                assign(waiting.state, to: waiting.partition, isAnswer: waiting.isAnswer)
-            } else {
-                busyPartitions[key] = nil
-            }
-        }
+    func apply(_ config: TopicConfig, to partition: Partition) {
+        let (loops, isComplete) = partition.configure(config)
+        wake(loops, for: partition)
+        guard isComplete else { return busyPartitions.deferConfig(of: partition) }
+        // What write caching let pass is made durable now, not with the next append.
+        if !config.writeCaching { scheduleSync(of: partition) }
     }
 
-    static let busyRetryMs: Int64 = 2
+    /// Repeats the changes that met a write in progress.
+    func retryBusyPartitions() {
+        for changes in busyPartitions.takeChanges() where changes.partition.offlineReason == nil {
+            let partition = changes.partition
+            if changes.needsConfig, let topic = running[partition.topicID] { apply(topic.config, to: partition) }
+            if let state = changes.state { assign(state, to: partition) }
+        }
+        for order in busyPartitions.takeUnblockedOrders() { orders.add(order) }
+    }
+
+    /// Reports a corrupt replica as lost if another one is in sync. The reconciler re-creates it once that one leads.
+    ///
+    /// The scrubber cannot repair compacted logs, whose batches differ between replicas.
+    func replaceCorruptLeader(_ partition: Partition) {
+        let key = partition.key
+        guard partition.isLed, moves.current?.partition !== partition, let state = image.partition(key.topic, key.partition),
+            state.leader == broker.config.nodeID, state.isr.count > 1
+        else { return }
+        wake(partition.takeOffline("its log is corrupt", .notLeaderOrFollower).wake, for: partition)
+        if !partition.detachLog() { busyPartitions.deferRemoval(of: partition) }
+        if let index = directories.index(of: partition.disk) { directories[index].partitionCount -= 1 }
+        damaged.insert(key)
+        // Reported again if the broker has to re-register first.
+        unsound.append(UnsoundReplica(key: key, directory: nil))
+        let lost = DirectoryAssignment(partition: key, directory: ReplicaDirectory.lost)
+        insist(.setDirectories(broker.config.nodeID, epoch: brokerEpoch, [lost])) { [unowned self] in unsound.removeAll { $0.key == key } }
+    }
 
     func noteFollowing(_ partition: Partition) {
         followings[partition.followingLoop(of: broker.config.dataLoops), default: []].append(partition)
@@ -58,7 +77,8 @@ extension ControlLoop {
         let epoch = brokerEpoch
         submit(.alterPartitions(broker.config.nodeID, epoch: epoch, proposals)) { [unowned self] outcome in
             switch outcome {
-            case .done(.partitionsAltered(let results)): for result in results { answered(result) }
+            // The controller returns one result per proposal, in order.
+            case .done(.partitionsAltered(let results)): for (proposal, result) in zip(proposals, results) { handleISRResponse(result, to: proposal) }
             // It may have been granted, and nobody could say so: until that is known those who were to join are waited for.
             case .refused(let error) where error.code == QuorumNews.noLeader.code && epoch == brokerEpoch && !isStopped:
                 isrProposals += proposals
@@ -67,14 +87,18 @@ extension ControlLoop {
         }
     }
 
-    private func answered(_ result: PartitionResult) {
-        guard let partition = upkeep.partition(result.partition) else { return }
+    func handleISRResponse(_ result: PartitionResult, to proposal: PartitionProposal) {
+        guard let partition = upkeep.partition(proposal.partition) else { return }
+        if let move = moves.current, move.partition === partition, move.released != nil {
+            return moves.isrResponses.append((result, proposal))
+        }
         switch (result.error, result.state) {
-        // Where nothing has changed nobody else will say so.
-        case (.none, let state?): assign(state, to: partition, isAnswer: true)
+        case (.none, let state?):
+            assign(state, to: partition)
+            wake(partition.proposalGranted(proposal, state), for: partition)
         // What has changed since is on its way here, and may be the grant of an earlier proposal.
         case (.invalidUpdateVersion, _), (.fencedLeaderEpoch, _): break
-        default: wake(partition.proposalRefused(at: now.instant), for: partition)
+        default: wake(partition.proposalRefused(proposal, at: now.instant), for: partition)
         }
     }
 }

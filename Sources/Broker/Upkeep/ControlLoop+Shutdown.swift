@@ -31,9 +31,10 @@ extension ControlLoop {
         var isClean: [Bool] = []
         for index in directories.indices {
             closed.append([])
-            isClean.append(true)
+            // Logs that were never opened still need the recovery that they needed at the start.
+            isClean.append(startup == nil || directories[index].directory?.wasClean == true)
             for partition in upkeep.partitions(in: index) {
-                let (loops, log) = partition.takeOffline("the broker is stopping")
+                let (loops, log) = partition.shutDown()
                 wake(loops, for: partition)
                 guard let log else { continue }
                 if close(log, partition) {

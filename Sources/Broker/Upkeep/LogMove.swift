@@ -86,7 +86,7 @@ final class LogMove: Work, @unchecked Sendable {
     }
 
     /// The old log is to go on.
-    func giveBack() { phase = .returning }
+    func giveBack() { (phase, returnFailure) = (.returning, nil) }
 
     func step() -> Bool {
         isAbandoned.withLock { isAbandoned in

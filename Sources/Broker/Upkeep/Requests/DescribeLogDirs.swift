@@ -59,7 +59,7 @@ extension ControlLoop {
                 else {
                     return nil
                 }
-                guard let size = try? partition.withLog({ log, _ in log.sizeBytes }) else { return nil }
+                guard let size = partition.reader?.byteCount else { return nil }
                 var described = DescribeLogDirsResponse.DescribeLogDirsPartition()
                 described.partitionIndex = partition.id.partition
                 described.partitionSize = size
