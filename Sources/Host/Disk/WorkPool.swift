@@ -6,13 +6,19 @@ package import Vocabulary
 ///
 /// A connection has one piece of work at a time, so who sends a thousand long requests waits as often, and others wait for a
 /// step of each. What nobody wants any more is dropped between two steps.
+///
+/// A step that stalls, typically behind a hung write, no longer counts against the thread limit: a spare thread takes over.
 package final class WorkPool: Sendable {
     private struct State {
         var queue: [WorkRequest] = []
         var head = 0
-        var idleThreads = 0
         var threads: [HostThread] = []
         var isStopping = false
+        /// When the current step of each busy thread counts as stalled.
+        var stallsAt: [Int: Instant] = [:]
+
+        var idleThreads: Int { threads.count - stallsAt.count }
+        var queued: Int { queue.count - head }
 
         mutating func takeNext() -> WorkRequest? {
             guard head < queue.count else { return nil }
@@ -29,6 +35,9 @@ package final class WorkPool: Sendable {
             return queue[head]
         }
     }
+
+    private static let stallMs: Int64 = 250
+    private static let spareThreadsMax = 16
 
     private let threadsMax: Int
     private let done: @Sendable (WorkRequest) -> Void
@@ -48,11 +57,17 @@ package final class WorkPool: Sendable {
     package func run(_ request: WorkRequest) {
         state.withLock { state in
             state.queue.append(request)
-            if state.idleThreads < state.queue.count - state.head, state.threads.count < threadsMax, !state.isStopping {
-                state.threads.append(HostThread("work-\(state.threads.count)") { [self] in run() })
-            }
+            addThreadIfNeeded(&state)
         }
         state.wakeOne()
+    }
+
+    /// Beyond the limit, one idle thread stands by while work is queued.
+    private func addThreadIfNeeded(_ state: inout State) {
+        let index = state.threads.count
+        let idleWanted = index < threadsMax ? state.queued : min(state.queued, 1)
+        guard state.idleThreads < idleWanted, index < threadsMax + Self.spareThreadsMax, !state.isStopping else { return }
+        state.threads.append(HostThread("work-\(index)") { [self] in run(thread: index) })
     }
 
     /// Ends the threads, each behind the step it is at; what is queued is dropped.
@@ -68,10 +83,10 @@ package final class WorkPool: Sendable {
         return threads.allSatisfy { $0.join(by: deadline) }
     }
 
-    private func run() {
+    private func run(thread: Int) {
         // Loops go first where there is not enough for all. Linux keeps this by thread.
         _ = setpriority(Int32(PRIO_PROCESS.rawValue), 0, 5)
-        while let request = next() {
+        while let request = next(for: thread) {
             guard request.isWanted else { continue }
             if request.work.step() {
                 state.withLock { if !$0.isStopping { $0.queue.append(request) } }
@@ -82,13 +97,23 @@ package final class WorkPool: Sendable {
     }
 
     /// - Returns: nil when the pool ends.
-    private func next() -> WorkRequest? {
-        state.withLock { $0.idleThreads += 1 }
-        return state.wait { state -> WorkRequest?? in
-            if state.isStopping { return .some(nil) }
-            guard let request = state.takeNext() else { return nil }
-            state.idleThreads -= 1
-            return .some(request)
+    private func next(for thread: Int) -> WorkRequest? {
+        state.withLock { $0.stallsAt[thread] = nil }
+        while state.wait({ $0.isStopping ? false : $0.queued > 0 ? true : nil }) {
+            let recheck = SystemClock.instant().adding(milliseconds: Self.stallMs)
+            let taken = state.wait(by: recheck) { state -> WorkRequest?? in
+                if state.queued == 0 || state.isStopping { return .some(nil) }
+                let now = SystemClock.instant()
+                guard state.stallsAt.values.count(where: { $0 > now }) < threadsMax else { return nil }
+                state.stallsAt[thread] = now.adding(milliseconds: Self.stallMs)
+                let request = state.takeNext()
+                addThreadIfNeeded(&state)
+                // An idle thread must watch the rest of the queue in case this step stalls.
+                if state.queued > 0 { self.state.wakeOne() }
+                return .some(request)
+            }
+            if let request = taken ?? nil { return request }
         }
+        return nil
     }
 }
