@@ -9,6 +9,7 @@ package protocol CoordinatorMachine: AnyObject {
     func turn(to now: Moment)
 
     /// What earlier coordinators wrote, in its order.
+    /// - Throws: if the record is malformed, or has an unknown type, version or state. The machine must then be discarded.
     func replay(_ record: CoordinatorRecord) throws(WireError)
     /// A producer's transaction ended there.
     func replayEnd(of producerID: Int64, isCommit: Bool)

@@ -46,8 +46,8 @@ extension ConsumerMember {
         return CoordinatorRecord(ConsumerGroupCurrentMemberAssignmentKey.recordType, Self.assignmentKey(group, id), value)
     }
 
-    mutating func replay(_ value: ConsumerGroupCurrentMemberAssignmentValue) {
-        (epoch, previousEpoch, state) = (value.memberEpoch, value.previousMemberEpoch, State(rawValue: value.state) ?? .stable)
+    mutating func replay(_ value: ConsumerGroupCurrentMemberAssignmentValue, state: State) {
+        (epoch, previousEpoch, self.state) = (value.memberEpoch, value.previousMemberEpoch, state)
         (assigned, revoking) = (Self.held(value.assignedPartitions, epoch), Self.held(value.partitionsPendingRevocation, epoch))
     }
 

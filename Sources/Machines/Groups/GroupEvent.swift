@@ -11,8 +11,6 @@ enum GroupEvent {
     case assignmentEpoch(String, ConsumerGroupTargetAssignmentMetadataValue?)
     case target(group: String, member: String, ConsumerGroupTargetAssignmentMemberValue?)
     case assignment(group: String, member: String, ConsumerGroupCurrentMemberAssignmentValue?)
-    /// Of another kind of group, or a later program: kept in the log, and not understood here.
-    case unknown(type: Int16)
 
     init(_ record: CoordinatorRecord) throws(WireError) {
         let key = record.key.span.bytes
@@ -36,7 +34,7 @@ enum GroupEvent {
         case ConsumerGroupCurrentMemberAssignmentKey.recordType:
             let key = try ConsumerGroupCurrentMemberAssignmentKey(key, &at, version: 0)
             self = .assignment(group: key.groupId, member: key.memberId, try record.decodedValue())
-        default: self = .unknown(type: type)
+        default: throw WireError(.unexpectedValue(Int(type)), at: 0, "type")
         }
     }
 }

@@ -68,13 +68,15 @@ package final class GroupShard: CoordinatorMachine {
         case .consumerMember(let id, let member, let value):
             guard let value else { return consumerGroups[id]?.replayRemoval(of: member) ?? () }
             consumerGroup(toReplay: id).replay(member) { $0.replay(value) }
-        case .assignment(let id, let member, let value?): consumerGroup(toReplay: id).replay(member) { $0.replay(value) }
+        case .assignment(let id, let member, let value?):
+            guard let state = ConsumerMember.State(rawValue: value.state) else { throw WireError(.unexpectedValue(Int(value.state)), at: 0, "state") }
+            consumerGroup(toReplay: id).replay(member) { $0.replay(value, state: state) }
         case .assignmentEpoch(let id, let value?):
             consumerGroup(toReplay: id).replay(assignmentEpoch: value.assignmentEpoch)
         case .target(let id, let member, let value):
             (value == nil ? consumerGroups[id] : consumerGroup(toReplay: id))?.replay(target: value.map { PartitionSet($0.topicPartitions.map { ($0.topicId, $0.partitions) }) }, of: member)
         // The member goes with its metadata.
-        case .assignment(_, _, nil), .assignmentEpoch(_, nil), .unknown: break
+        case .assignment(_, _, nil), .assignmentEpoch(_, nil): break
         }
     }
 

@@ -90,10 +90,14 @@ package final class TransactionShard: CoordinatorMachine {
     package func replay(_ record: CoordinatorRecord) throws(WireError) {
         let key = record.key.span.bytes
         var at = 0
-        guard try readInt16(key, &at, "type") == TransactionLogKey.recordType else { return }
+        let type = try readInt16(key, &at, "type")
+        guard type == TransactionLogKey.recordType else { throw WireError(.unexpectedValue(Int(type)), at: 0, "type") }
         let id = try TransactionLogKey(key, &at, version: 0).transactionalId
-        let value: TransactionLogValue? = try record.decodedValue()
-        keep(value.flatMap(Transaction.init), id)
+        guard let value: TransactionLogValue = try record.decodedValue() else { return keep(nil, id) }
+        guard let transaction = Transaction(value) else {
+            throw WireError(.unexpectedValue(Int(value.transactionStatus)), at: 0, "transactionStatus")
+        }
+        keep(transaction, id)
     }
 
     package func replayEnd(of producerID: Int64, isCommit: Bool) {}

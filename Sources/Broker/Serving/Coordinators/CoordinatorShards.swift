@@ -115,6 +115,8 @@ struct CoordinatorShards {
     var loadWaits = LoadWaits()
     /// Loads that failed are not tried again at once.
     var retriesAt: [CoordinatorShard.Key: Instant] = [:]
+    /// Rate limits for the errors of failed loads.
+    var loadErrors: [CoordinatorShard.Key: RepeatedLine] = [:]
 
     /// Which partition of a coordinators' topic has a group or transactional id: Kafka's choice, by Java's hash of the name.
     static func partition(of name: String, count: Int32) -> Int32 {

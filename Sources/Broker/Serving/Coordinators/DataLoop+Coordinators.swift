@@ -87,10 +87,15 @@ extension DataLoop {
         let fields = [("topic", shard.key.kind.topic), ("partition", String(shard.key.partition)), ("leader.epoch", "\(shard.epoch)")]
         if load.isStale { return lose(shard, againMs: 10) }
         if let problem = load.problem {
-            log(.error, "A coordinator's records cannot be loaded; it is tried again.", fields + [("reason", problem)])
+            if let attempts = shards.loadErrors[shard.key, default: RepeatedLine()].occurred(at: now.instant) {
+                let details = [("offset", "\(problem.offset)"), ("reason", problem.reason), ("attempts", "\(attempts)"), ("remedy", problem.remedy)]
+                log(.error, "Failed to load a coordinator partition; its groups or transactions are unavailable.", fields + details)
+            }
+            if load.corruptReplica != nil { emit(.post(.control(.worked(load)))) }
             return lose(shard, againMs: 5000)
         }
         shards.retriesAt[shard.key] = nil
+        shards.loadErrors[shard.key] = nil
         // What was written before this broker led is committed with the first record of its own.
         shard.grew(to: shard.partition.reader?.endOffset ?? 0, about: nil)
         load.machine.turn(to: now)
