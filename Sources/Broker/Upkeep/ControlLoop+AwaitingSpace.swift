@@ -14,13 +14,15 @@ extension ControlLoop {
         _ error: LogError, of index: Int32, _ topic: TopicID, _ disk: BrokerDisk, recovery: RecoveryStart?
     ) {
         guard case .disk(let error) = error, Self.isFailureOfDisk(error) else { return }
-        if error.reason == .noSpace { awaitingSpace[topic, default: [:]].updateValue(recovery, forKey: index) }
+        if error.reason == .tooManyOpenFiles { awaitsDescriptors = true }
+        if error.isResourceShortage { awaitingSpace[topic, default: [:]].updateValue(recovery, forKey: index) }
         failed(disk, error)
     }
 
     /// The first of the topic's partitions that waits for room on a disk that has some now.
     func nextWithRoom(of topic: RunningTopic) -> Int32? {
-        awaitingSpace[topic.id]?.keys
+        if awaitsDescriptors { return nil }
+        return awaitingSpace[topic.id]?.keys
             .filter { index in
                 guard let standing = topic.partitions[Int(index)]?.disk.standing else { return false }
                 return standing == .open || standing == .throttled

@@ -7,10 +7,16 @@ import Vocabulary
 
 /// The policy for disks: what becomes of a log directory that fails, or fills up.
 extension ControlLoop {
-    /// A write, read or sync failed. A full disk gets its space back one day; anything else takes the
+    /// A write, read or sync failed. A shortage of space or file descriptors is temporary; anything else takes the
     /// directory offline for good: the kernel may have dropped pages, so that going on would promise what is
     /// not there.
     func failed(_ disk: BrokerDisk, _ error: DiskError) {
+        if error.reason == .tooManyOpenFiles {
+            guard let count = descriptorWarning.occurred(at: now.instant) else { return }
+            return log(
+                .warning, "Out of file descriptors; raise the open file limit (ulimit -n, fs.file-max).",
+                [("log.dir", disk.disk.name), ("reason", "\(error)"), ("count", String(count))])
+        }
         if error.reason == .noSpace {
             if let index = directories.index(of: disk), !directories[index].hasRefused {
                 directories[index].hasRefused = true
@@ -45,13 +51,15 @@ extension ControlLoop {
     /// Whether an error says something about the disk, and not only about one file on it.
     static func isFailureOfDisk(_ error: DiskError) -> Bool {
         switch error.reason {
-        case .io, .offline, .noSpace: true
+        case .io, .offline, .noSpace, .tooManyOpenFiles: true
         case .notFound, .exists, .corrupt, .wouldWait: false
         }
     }
 
     /// Has a look how much space is left, unless the last look is not back yet.
     func watchDisks() {
+        if awaitsDescriptors { for id in awaitingSpace.keys.sorted() { reconciling.add(id) } }
+        awaitsDescriptors = false
         for index in directories.indices where !directories[index].isOffline && !directories[index].isLookedAt {
             directories[index].isLookedAt = true
             begin(SpaceLook(directories[index].disk))
