@@ -62,6 +62,17 @@ def test_a_restored_and_a_lagging_broker_wait_for_the_one_that_has_everything(ne
     check_repaired(cluster, contents)
 
 
+def test_backups_of_all_brokers_restore_the_cluster(new_cluster):
+    """No volume is trusted, so there is no healthy broker to repair from."""
+    cluster = new_cluster().start()
+    contents = Contents(cluster)
+    cluster.stop()
+    for server in cluster.servers:
+        volumes.restore(server, volumes.back_up(server))
+    cluster.start()
+    check_repaired(cluster, contents)
+
+
 def test_the_last_broker_to_stop_may_be_restored_from_a_backup(new_cluster):
     """With min.insync.replicas=1 the ISR shrinks as the brokers stop, and there is no ELR."""
     cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
@@ -101,6 +112,9 @@ def test_another_brokers_volume_is_refused_and_is_not_trusted_when_relabelled(ne
     data = victim.log_dirs[0]
     identity = (data / "meta.properties").read_text()
     volumes.restore(victim, backup)
+    # As if every broker mounted its volume at the same path.
+    journal = data / "journal.properties"
+    journal.write_text(journal.read_text().replace(str(source.log_dirs[0]), str(data)))
     before = volumes.fingerprint(data)
     assert "node.id" in refused_start(victim)
     assert volumes.fingerprint(data) == before
