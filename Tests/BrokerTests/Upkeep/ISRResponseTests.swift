@@ -93,6 +93,23 @@ struct ISRResponseTests {
         #expect(partition.highWatermark == 1)
     }
 
+    @Test func `without matching, the high watermark passes the joining follower`() async {
+        await #expect(processExitsWith: .success) {
+            Canary.choose(.acceptsStaleISRResponse)
+            try ISRResponseTests().reproduceRace()
+        }
+    }
+
+    fileprivate func reproduceRace() throws {
+        let first = try propose(2)
+        commit(state(11, isr: [1, 2]))
+        _ = try propose(3)
+        respond(to: first, state: state(11, isr: [1, 2]))
+        try append()
+        catchUp(2)
+        try #require(partition.highWatermark == 1)
+    }
+
     @Test func `a grant that changes nothing allows the next proposal`() throws {
         let first = try propose(2)
         #expect(catchUp(3) == nil)
