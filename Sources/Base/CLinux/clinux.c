@@ -19,6 +19,7 @@
 #include <sys/sendfile.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -260,8 +261,17 @@ ssize_t nt_sendfile(int socket, int file, int64_t position, size_t count) {
 int nt_open(const char *path, int create, int exclusive) {
     return open(path, O_RDWR | O_CLOEXEC | (create ? O_CREAT : 0) | (exclusive ? O_EXCL : 0), 0644);
 }
+int nt_open_read_only(const char *path) { return open(path, O_RDONLY | O_CLOEXEC); }
 int nt_open_direct(const char *path) { return open(path, O_WRONLY | O_DIRECT | O_CLOEXEC); }
 int nt_open_directory(const char *path) { return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC); }
+
+int nt_file_origin(const char *path, uint64_t *inode, uint64_t *birth) {
+    struct statx facts;
+    if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &facts) != 0) return -1;
+    *inode = facts.stx_ino;
+    *birth = facts.stx_mask & STATX_BTIME ? (uint64_t)facts.stx_btime.tv_sec * 1000000000u + facts.stx_btime.tv_nsec : 0;
+    return 0;
+}
 
 int nt_start_write_back(int fd, int64_t position, int64_t count) {
     return sync_file_range(fd, position, count, SYNC_FILE_RANGE_WRITE);

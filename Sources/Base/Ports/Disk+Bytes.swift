@@ -65,6 +65,15 @@ extension Disk {
 }
 
 extension Disk {
+    /// Repeats a step that cannot be abandoned until a file descriptor is available. The disk pauses in each attempt.
+    package func waitingForDescriptors<Value>(_ step: () throws(DiskError) -> Value) throws(DiskError) -> Value {
+        while true {
+            do { return try step() } catch {
+                guard error.reason == .tooManyOpenFiles else { throw error }
+            }
+        }
+    }
+
     /// A file's size by its path.
     package func sizeOf(_ path: String) throws(DiskError) -> Int64 {
         let file = try open(path, .existing)

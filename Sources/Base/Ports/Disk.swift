@@ -48,7 +48,16 @@ package protocol Disk: AnyObject, Sendable {
     func sync(_ target: SyncTarget) throws(DiskError)
     /// The same for all there is, at once: cheaper than hundreds of targets one by one.
     func syncAll() throws(DiskError)
+    /// Whether `syncAll` reports write-back errors. If not, targets must be synced one by one.
+    var isSyncAllReliable: Bool { get }
     func space() throws(DiskError) -> DiskSpace
+    /// A number that survives rename, reboot and chown, and differs for a copy of the file. Nil: unknown, or no such file.
+    func fileIdentity(_ path: String) -> UInt64?
+}
+
+extension Disk {
+    package var isSyncAllReliable: Bool { true }
+    package func fileIdentity(_ path: String) -> UInt64? { nil }
 }
 
 /// A file known to its `Disk`; never reused while the process lives.
@@ -94,6 +103,8 @@ package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
         case wouldWait
         /// The directory was taken offline before.
         case offline
+        /// EMFILE or ENFILE. The disk is healthy, and the operation may be retried.
+        case tooManyOpenFiles
         /// Anything else the system said (errno).
         case io(Int32)
     }
@@ -109,6 +120,9 @@ package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
         self.path = path
         self.detail = detail
     }
+
+    /// Space or file descriptors ran out. Nothing that was written before is in doubt.
+    package var isResourceShortage: Bool { reason == .noSpace || reason == .tooManyOpenFiles }
 
     package var description: String {
         "\(operation) \(path): \(reason)\(detail.isEmpty ? "" : " (\(detail))")"

@@ -216,7 +216,8 @@ struct FileTable {
 
     /// The clock: a slot used since the hand last passed is spared once. Dirty files are spared for a while
     /// too, since the kernel tells a failed write-back most surely to a descriptor that was open then.
-    private mutating func evict() -> Int32? {
+    mutating func evict() -> Int32? {
+        if ring.isEmpty { return nil }
         for step in 0..<(2 * ring.count + 16) {
             if hand >= ring.count { hand = 0 }
             let index = Int(ring[hand])

@@ -14,6 +14,10 @@ package final class PosixDisk: Disk {
     private let rootDescriptor: Int32
     private let files: Mutex<FileTable>
     private let isOffline = Atomic(false)
+    /// The failed sync. Later errors quote it, because any of them may be the first to be logged.
+    private let failure = Mutex<DiskError?>(nil)
+    private let isReadOnly: Bool
+    package let isSyncAllReliable = KernelRelease.running.reportsSyncfsErrors
     /// Descriptors that write past the page cache; -1 where the file system cannot.
     private let directDescriptors = Mutex<[FileID: Int32]>([:])
 
@@ -21,11 +25,27 @@ package final class PosixDisk: Disk {
     /// - Parameter descriptorsMax: how many files may be open at once.
     package init(_ path: String, descriptorsMax: Int = 1024) throws(DiskError) {
         name = path
+        isReadOnly = false
         try Self.makePath(path)
         lock = Mutex(try DirectoryLock(directory: path))
         rootDescriptor = nt_open_directory(path)
         guard rootDescriptor >= 0 else { throw Self.error("open", path) }
         files = Mutex(FileTable(descriptorsMax: descriptorsMax))
+    }
+
+    private init(readOnly path: String, rootDescriptor: Int32) {
+        name = path
+        isReadOnly = true
+        lock = Mutex(nil)
+        self.rootDescriptor = rootDescriptor
+        files = Mutex(FileTable(descriptorsMax: 8))
+    }
+
+    /// For finding out whose a directory is: it is neither created nor locked, and files are opened read-only.
+    static func inspect(_ path: String) -> any Disk {
+        let descriptor = nt_open_directory(path)
+        guard descriptor >= 0 else { return UnusableDisk(path, error("open", path)) }
+        return PosixDisk(readOnly: path, rootDescriptor: descriptor)
     }
 
     deinit {
@@ -61,7 +81,7 @@ package final class PosixDisk: Disk {
         let descriptor = directDescriptors.withLock { descriptors in
             if let known = descriptors[file] { return known }
             let new = files.withLock { $0.path(of: file) }.map { nt_open_direct(full($0)) } ?? -1
-            descriptors[file] = new
+            if new >= 0 || errno != EMFILE && errno != ENFILE { descriptors[file] = new }
             return new
         }
         return descriptor < 0 ? nil : descriptor
@@ -136,7 +156,17 @@ package final class PosixDisk: Disk {
 
     // MARK: - Durability
 
+    /// Never throws `.tooManyOpenFiles`: callers must treat every failed sync as fatal.
     package func sync(_ target: SyncTarget) throws(DiskError) {
+        try waitingForDescriptors { () throws(DiskError) in
+            do throws(DiskError) { try openAndSync(target) } catch {
+                guard error.reason == .tooManyOpenFiles, isSyncAllReliable else { throw error }
+                try syncAll()  // Needs no new descriptor.
+            }
+        }
+    }
+
+    private func openAndSync(_ target: SyncTarget) throws(DiskError) {
         switch target {
         case .file(let file):
             do throws(DiskError) {
@@ -151,8 +181,7 @@ package final class PosixDisk: Disk {
             }
         case .directory(let path):
             try checkOnline("fsync", path)
-            let descriptor = nt_open_directory(full(path))
-            guard descriptor >= 0 else { throw Self.error("open", full(path)) }
+            let descriptor = try openDescriptor(path) { nt_open_directory($0) }
             defer { Glibc.close(descriptor) }
             while fsync(descriptor) != 0 {
                 if errno != EINTR { throw failedForGood(Self.error("fsync", full(path))) }
@@ -180,7 +209,8 @@ package final class PosixDisk: Disk {
     package func list(_ directory: String) throws(DiskError) -> [DirectoryEntry] {
         try checkOnline("list", directory)
         let isRoot = directory.isEmpty
-        return try Self.entries(of: full(directory)).filter { !isRoot || $0.name != DirectoryLock.fileName }
+        let entries = try retryingShortage { () throws(DiskError) in try Self.entries(of: full(directory)) }
+        return entries.filter { !isRoot || $0.name != DirectoryLock.fileName }
     }
 
     package func createDirectory(_ path: String) throws(DiskError) {
@@ -191,7 +221,7 @@ package final class PosixDisk: Disk {
     package func removeDirectory(_ path: String) throws(DiskError) {
         try checkOnline("rmdir", path)
         for descriptor in files.withLock({ $0.forget(below: path) }) { Glibc.close(descriptor) }
-        do throws(DiskError) { try Self.removeTree(full(path)) } catch {
+        do throws(DiskError) { try retryingShortage { () throws(DiskError) in try Self.removeTree(full(path)) } } catch {
             if error.reason != .notFound || exists(path) { throw error }
         }
     }
@@ -218,6 +248,13 @@ package final class PosixDisk: Disk {
         return stat(full(path), &facts) == 0
     }
 
+    /// The device number can change at a reboot and the ctime by chown, so neither is part of it.
+    package func fileIdentity(_ path: String) -> UInt64? {
+        var (inode, birth): (UInt64, UInt64) = (0, 0)
+        guard nt_file_origin(full(path), &inode, &birth) == 0 else { return nil }
+        return (inode &* 0x9E37_79B9_7F4A_7C15) ^ birth
+    }
+
     // MARK: - Within
 
     /// Runs `body` with the file's descriptor, which stays open that long.
@@ -225,7 +262,7 @@ package final class PosixDisk: Disk {
         _ file: FileID, _ operation: String, writes: Bool = false, syncs: Bool = false,
         _ body: (Int32) throws(DiskError) -> Result
     ) throws(DiskError) -> Result {
-        if hasFailed { throw DiskError(.offline, operation, name) }
+        try checkOnline(operation, "")
         let descriptor = try pin(file, operation)
         var isDone = false
         defer {
@@ -272,21 +309,39 @@ package final class PosixDisk: Disk {
     }
 
     private func openDescriptor(_ path: String, create: Bool, exclusive: Bool) throws(DiskError) -> Int32 {
-        while true {
-            let descriptor = nt_open(full(path), create ? 1 : 0, exclusive ? 1 : 0)
-            if descriptor >= 0 { return descriptor }
-            if errno == EINTR { continue }
-            throw Self.error("open", full(path))
+        try openDescriptor(path) { isReadOnly ? nt_open_read_only($0) : nt_open($0, create ? 1 : 0, exclusive ? 1 : 0) }
+    }
+
+    private func openDescriptor(_ path: String, by open: (String) -> Int32) throws(DiskError) -> Int32 {
+        let path = full(path)
+        return try retryingShortage { () throws(DiskError) in
+            while true {
+                let descriptor = open(path)
+                if descriptor >= 0 { return descriptor }
+                if errno != EINTR { throw Self.error("open", path) }
+            }
         }
+    }
+
+    private func retryingShortage<Value>(_ call: () throws(DiskError) -> Value) throws(DiskError) -> Value {
+        try DescriptorShortage.retry(freeDescriptor: closeCachedDescriptor, call)
+    }
+
+    private func closeCachedDescriptor() -> Bool {
+        guard let descriptor = files.withLock({ $0.evict() }) else { return false }
+        Glibc.close(descriptor)
+        return true
     }
 
     private func knows(_ file: FileID) -> Bool { files.withLock { $0.path(of: file) } != nil }
 
     private func checkOnline(_ operation: String, _ path: String) throws(DiskError) {
-        if hasFailed { throw DiskError(.offline, operation, full(path)) }
+        guard hasFailed else { return }
+        throw DiskError(.offline, operation, full(path), detail: failure.withLock { $0.map { "after \($0)" } } ?? "")
     }
 
     private func failedForGood(_ error: DiskError) -> DiskError {
+        failure.withLock { $0 = $0 ?? error }
         isOffline.store(true, ordering: .releasing)
         return error
     }
@@ -303,9 +358,10 @@ package final class PosixDisk: Disk {
             case ENOSPC, EDQUOT: .noSpace
             case ENOENT, ENOTDIR: .notFound
             case EEXIST, ENOTEMPTY: .exists
+            case EMFILE, ENFILE: .tooManyOpenFiles
             default: .io(code)
             }
-        return DiskError(reason, operation, path, detail: String(cString: strerror(code)))
+        return DiskError(reason, operation, path, detail: "\(String(cString: strerror(code))), errno \(code)")
     }
 
     private static func writeAll(_ piece: UnsafeRawBufferPointer, _ descriptor: Int32, _ position: Int64)

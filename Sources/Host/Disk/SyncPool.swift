@@ -142,7 +142,7 @@ package final class SyncPool<Owner: Sendable>: Sendable {
 
     private func takeWork(_ state: inout State) -> Work? {
         if state.queuedCount == 0 { return state.isStopping ? .stop : nil }
-        if state.queuedCount > Self.syncAllAbove {
+        if state.queuedCount > Self.syncAllAbove, disk.isSyncAllReliable {
             let targets = state.queue[state.head...].map { ($0, start($0, &state)) }
             state.queue.removeAll(keepingCapacity: true)
             state.head = 0
@@ -166,7 +166,11 @@ package final class SyncPool<Owner: Sendable>: Sendable {
     private func writeOut(_ job: Job) {
         guard let write = job.write else { return }
         job.write = nil
-        do throws(DiskError) { try disk.write([write.bytes], to: write.file, at: write.position) } catch { job.error = error }
+        do throws(DiskError) {
+            try disk.waitingForDescriptors { () throws(DiskError) in try disk.write([write.bytes], to: write.file, at: write.position) }
+        } catch {
+            job.error = error
+        }
     }
 
     private func perform(_ targets: [(SyncTarget, [Job])], _ sync: () throws(DiskError) -> Void) {

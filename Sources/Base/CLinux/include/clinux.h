@@ -70,7 +70,10 @@ ssize_t nt_sendfile(int socket, int file, int64_t position, size_t count);
 // ---- files -----------------------------------------------------------------------------------------------------
 
 int nt_open(const char *path, int create, int exclusive);
+int nt_open_read_only(const char *path);
 int nt_open_directory(const char *path);
+/// The file's inode number, and its birth time in nanoseconds (0 where that is not recorded). 0, or -1 with errno.
+int nt_file_origin(const char *path, uint64_t *inode, uint64_t *birth);
 int nt_fallocate_keep_size(int fd, int64_t position, int64_t count);
 int nt_syncfs(int fd);
 /// Starts writing the range's dirty pages to the disk.

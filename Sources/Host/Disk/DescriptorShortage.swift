@@ -1,0 +1,30 @@
+import Glibc
+import Ports
+
+/// Retries a call that failed with EMFILE or ENFILE.
+enum DescriptorShortage {
+    private static let pauseMicroseconds: UInt32 = 20_000
+    /// One second in all. An event loop may be the caller, and it must return to closing connections.
+    static let pausesMax = 50
+
+    /// - Parameter freeDescriptor: closes a cached descriptor; false if there is none to close.
+    static func retry<Value>(
+        freeDescriptor: () -> Bool, pause: () -> Void = { usleep(pauseMicroseconds) },
+        _ call: () throws(DiskError) -> Value
+    ) throws(DiskError) -> Value {
+        var pauses = 0
+        while true {
+            do { return try call() } catch {
+                guard error.reason == .tooManyOpenFiles, pauses < pausesMax else { throw error }
+            }
+            // Retry at once, before another thread takes the descriptor.
+            if freeDescriptor() {
+                do { return try call() } catch {
+                    guard error.reason == .tooManyOpenFiles else { throw error }
+                }
+            }
+            pause()
+            pauses += 1
+        }
+    }
+}
