@@ -1,4 +1,5 @@
 import CommitLog
+import Loops
 import Partitions
 import Ports
 import Synchronization
@@ -20,6 +21,8 @@ extension ControlLoop {
         _ jobs: [Job], _ outcomes: Outcomes,
         _ inParallel: (_ count: Int, _ body: @escaping @Sendable (Int) -> Void) -> Void
     ) {
+        // Until the broker is up, the controller may not have heard of logs that end below their high watermarks.
+        for directory in directories { directory.checkpoints?.keepHighWatermarks(!broker.config.quorum.isAlone) }
         var byDirectory: [Int: [Pending]] = [:]
         for (index, job) in jobs.enumerated() where !job.config.writeCaching {
             guard let directory = job.directory, let log = outcomes.log(index) else { continue }
@@ -34,7 +37,7 @@ extension ControlLoop {
         for directory in byDirectory.keys.sorted() {
             let pending = byDirectory[directory]!
             let disk = directories[directory].disk.disk
-            if pending.count > Self.syncAllAbove {
+            if pending.count > Self.syncAllAbove, disk.isSyncAllReliable {
                 let failure = Self.failure { () throws(DiskError) in try disk.syncAll() }
                 for entry in pending { Self.complete(entry, failure, outcomes) }
             } else {
@@ -57,7 +60,7 @@ extension ControlLoop {
         }
         for (index, logs) in places.enumerated() where !logs.isEmpty {
             do throws(DiskError) { try directories[index].directory?.checkpoints.noteInPlace(logs) } catch {
-                if error.reason != .noSpace { failed(directories[index].disk, error) }
+                if !error.isResourceShortage { failed(directories[index].disk, error) }
             }
         }
     }

@@ -18,8 +18,25 @@ extension ControlLoop {
         for order in upkeep.tick(directories.map { $0.disk.changes.take() }, now: now) {
             begin(UpkeepRound(order, directories[order.directory].checkpoints, lagMaxMs: upkeep.lagMaxMs, now: now))
         }
+        if isUp { for directory in directories { directory.checkpoints?.keepHighWatermarks(false) } }
+        expireSavedTails()
         for removal in removals.takeDue(at: now.instant) { begin(removal) }
         publishCounters()
+    }
+
+    /// Saved tails go after their retention time, or as soon as their disk is full.
+    private func expireSavedTails() {
+        for directory in directories where startup == nil {
+            guard let tails = directory.checkpoints?.savedTails, !tails.isEmpty else { continue }
+            let isFull = directory.disk.standing == .full
+            let retentionMs = isFull ? .min : topicConfigs.integer(ofBroker: "log.truncated.retention.ms", else: 604_800_000)
+            for name in tails.takeExpired(retentionMs: retentionMs, now: now.timestamp) {
+                log(
+                    isFull ? .warning : .info, "Deleting a saved copy of truncated records.",
+                    [("log.dir", directory.disk.disk.name), ("directory", name), ("reason", isFull ? "disk full" : "retention")])
+                removals.add(name, on: directory.disk, due: now.instant)
+            }
+        }
     }
 
     func begin(_ work: any Work) { emit(.work(WorkRequest(work, for: nil, loop: .control))) }
@@ -56,14 +73,6 @@ extension ControlLoop {
         upkeep.ended(round, now: now)
         if let error = round.failure { failed(directories[round.order.directory].disk, error) }
         publishCounters()
-    }
-
-    func requestSync(of partition: Partition) {
-        do throws(DiskError) {
-            if let sync = try partition.requestSync(loop: .control) { emit(.sync(sync)) }
-        } catch {
-            failed(partition.disk, error)
-        }
     }
 
     func publishCounters() {

@@ -160,7 +160,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
             try checkpoints?.note(seen, seenAfter: cuts)
         } catch {
             // Nobody has lost anything by a full disk: they are looked at again.
-            if error.reason != .noSpace { failure = failure ?? error }
+            if !error.isResourceShortage { failure = failure ?? error }
             for partition in order.changed { partition.noteChange() }
         }
     }

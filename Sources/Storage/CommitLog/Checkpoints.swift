@@ -35,6 +35,7 @@ package final class Checkpoints: Sendable {
         /// Kafka's files or a journal of the life before name partitions, and this life's journal is not begun yet.
         var hasOnlyPast = false
         var cuts: UInt64 = 0
+        var keepsHighWatermarks = false
         /// Logs that went, and may return under the same id: the journal of records still has what they had.
         var gone: Set<Gone> = []
 
@@ -55,6 +56,11 @@ package final class Checkpoints: Sendable {
         var isClosed = false
     }
 
+    package let savedTails = SavedTails()
+    let wasJournalCorrupt: Bool
+    /// `log-start-offset-checkpoint` was intact, so a log that it omits started at 0 when it was written.
+    let hasStartOffsets: Bool
+
     private let disk: any Disk
     /// Of Kafka's files, as they are.
     private let checksums: [UInt32]
@@ -70,7 +76,9 @@ package final class Checkpoints: Sendable {
     private static let zeros = [UInt8](repeating: 0, count: 16 << 10)
     private static let fillsAbove: Int64 = 1 << 20
 
-    private init(disk: any Disk, checksums: [UInt32], table: sending Table) {
+    private init(disk: any Disk, checksums: [UInt32], table: sending Table, wasJournalCorrupt: Bool, hasStartOffsets: Bool) {
+        self.wasJournalCorrupt = wasJournalCorrupt
+        self.hasStartOffsets = hasStartOffsets
         self.disk = disk
         self.checksums = checksums
         self.table = Mutex(table)
@@ -82,10 +90,12 @@ package final class Checkpoints: Sendable {
     static func load(_ disk: any Disk, _ warnings: inout [String]) throws(DiskError) -> Checkpoints {
         var checksums: [UInt32] = []
         var tables: [[TopicPartition: Offset]] = []
+        var intact: Set<CheckpointKind> = []
         for kind in CheckpointKind.allCases {
             let bytes = try disk.readWhole(kind.fileName)
             let table = bytes.map(CheckpointText.offsets) ?? [:]
             if table == nil { warnings.append("\(kind.fileName) is damaged and counts as missing") }
+            if bytes != nil, table != nil { intact.insert(kind) }
             checksums.append(bytes.map(checksum) ?? 0)
             tables.append(table ?? [:])
         }
@@ -95,6 +105,8 @@ package final class Checkpoints: Sendable {
         for row in journal.rows { known.rows[row.partition] = Row(topicID: row.topicID, marks: row.marks, cutAt: row.cut) }
         for (index, kind) in CheckpointKind.allCases.enumerated()
         where journal.checksums.isEmpty || journal.checksums[index] != checksums[index] {
+            // High watermarks and start offsets are evidence of loss, which an unreadable file must not erase.
+            guard intact.contains(kind) || kind == .recoveryPoint else { continue }
             for partition in known.rows.keys { known.rows[partition]!.marks[kind] = nil }
             for (partition, offset) in tables[index] {
                 known.rows[partition, default: Row(topicID: .zero)].marks[kind] = offset
@@ -105,8 +117,10 @@ package final class Checkpoints: Sendable {
             for partition in known.rows.keys { known.rows[partition]!.marks.recoveryPoint = nil }
             warnings.append("\(CheckpointJournal.fileName) is damaged; all logs are read again")
         }
-        known.hasOnlyPast = !known.rows.isEmpty
-        return Checkpoints(disk: disk, checksums: checksums, table: known)
+        known.hasOnlyPast = !known.rows.isEmpty || journal.isDamaged
+        return Checkpoints(
+            disk: disk, checksums: checksums, table: known, wasJournalCorrupt: journal.isDamaged,
+            hasStartOffsets: intact.contains(.logStartOffset))
     }
 
     private static func checksum(_ bytes: [UInt8]) -> UInt32 { max(1, bytes.withUnsafeBytes { crc32c($0) }) }
@@ -208,10 +222,13 @@ package final class Checkpoints: Sendable {
 
     /// A log is about to lose what it has from `offset` on. Other records will take its place, so nothing may vouch for that any more,
     /// even if the power fails when the log has grown again. What stays must be in the log's files: the journal of records forgets it all.
-    func willCut(_ partition: TopicPartition, _ topicID: TopicID, to offset: Offset) throws(DiskError) {
+    ///
+    /// - Parameter recoveryPoint: a tighter limit for it, where compaction has left no batch that ends at `offset`.
+    func willCut(_ partition: TopicPartition, _ topicID: TopicID, to offset: Offset, recoveryPoint: Offset? = nil) throws(DiskError) {
         try journal.withLock { journal throws(DiskError) in
             guard let old = table.withLock({ $0.row(partition, topicID)?.marks }) else { return }
-            let marks = old.limited(to: offset)
+            var marks = old.limited(to: offset)
+            marks.recoveryPoint = marks.recoveryPoint.map { min($0, recoveryPoint ?? $0) }
             let point = records.withLock { $0?.point }
             if marks != old || point != nil {
                 try write([.init(partition: partition, topicID: topicID, marks: marks, cut: point)], &journal)
@@ -225,7 +242,6 @@ package final class Checkpoints: Sendable {
 
     /// Segments that lie wholly below `offset` are about to go: what the journal of records has of them counts for nothing.
     package func willDelete(_ partition: TopicPartition, _ topicID: TopicID, below offset: Offset) throws(DiskError) {
-        guard hasJournaledRecords else { return }
         try journal.withLock { journal throws(DiskError) in
             guard let row = table.withLock({ $0.row(partition, topicID) }) else { return }
             let marks = row.marks.raised(to: LogMarks(startOffset: offset))
@@ -234,6 +250,9 @@ package final class Checkpoints: Sendable {
             }
         }
     }
+
+    /// While set, `close` lowers no high watermark: one above its log's end shows a loss that the controller may not know of.
+    package func keepHighWatermarks(_ keeps: Bool) { table.withLock { $0.keepsHighWatermarks = keeps } }
 
     /// The end in order: Kafka's files say how it is, and the journal goes. Nothing is written afterwards.
     ///
@@ -245,13 +264,17 @@ package final class Checkpoints: Sendable {
         try journal.withLock { journal throws(DiskError) in
             journal.isClosed = true
             let marks = table.withLock { table in
-                for log in logs { table.rows[log.partition] = Row(topicID: log.topicID, marks: log.marks) }
+                for log in logs {
+                    let kept = table.keepsHighWatermarks ? table.row(log.partition, log.topicID)?.marks.highWatermark : nil
+                    table.rows[log.partition] = Row(topicID: log.topicID, marks: log.marks.raised(to: LogMarks(highWatermark: kept)))
+                }
                 return table.rows.mapValues(\.marks)
             }
             for (index, kind) in CheckpointKind.allCases.enumerated() {
                 let bytes = CheckpointText.encode(marks.compactMapValues { $0[kind] }, kind)
                 if Self.checksum(bytes) != checksums[index] { try disk.replaceWhole(kind.fileName, bytes, directory: "") }
             }
+            try MarkerFile.expectsCheckpoints.clear(on: disk)
             // Should the name come back, Kafka's files are not as they were when it was begun.
             try disk.remove(CheckpointJournal.fileName)
         }
@@ -265,7 +288,7 @@ package final class Checkpoints: Sendable {
         do throws(DiskError) {
             if journal.file == nil || journal.end > 2 * journal.firstBytes + Self.growthBytes {
                 do throws(DiskError) { return try writeAnew(&journal) } catch {
-                    guard error.reason == .noSpace, journal.file != nil else { throw error }
+                    guard error.isResourceShortage, journal.file != nil else { throw error }
                 }
             }
             try append(CheckpointJournal.frame(rows), &journal)
@@ -324,5 +347,6 @@ package final class Checkpoints: Sendable {
         let end = Int64(frame.count)
         journal = File(file: file, end: end, filledUpTo: Int64(bytes.count), firstBytes: end)
         table.withLock { $0.hasOnlyPast = false }
+        if !disk.exists(MarkerFile.expectsCheckpoints.name) { try MarkerFile.expectsCheckpoints.setIfPossible(on: disk) }
     }
 }

@@ -70,6 +70,8 @@ struct SyncInFlight {
     /// Which version of the epochs' checkpoint had its name before the directory's sync began.
     let renamedBefore: UInt64
     let temporary: [FileID]
+    /// The newest manifest when the sync began.
+    let manifestGeneration: Int
     /// A checkpoint of the leader epochs, synced under this name and renamed when the sync is through.
     var epochs: (path: String, version: UInt64)?
     var isDone = false

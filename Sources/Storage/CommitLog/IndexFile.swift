@@ -51,6 +51,7 @@ final class IndexFile<Entry: IndexEntry>: Sendable {
     }
 
     var count: Int { number.load(ordering: .relaxed) }
+    var flushedCount: Int { contents.withLock { $0.flushed } }
     var isFlushed: Bool { contents.withLock { $0.flushed == $0.count } }
     /// Nil when there is none yet.
     var file: FileID? { contents.withLock { $0.file } }

@@ -9,6 +9,9 @@ struct Inventory {
     /// Of aborted transactions.
     private(set) var abortedIndexes: Set<Offset> = []
     private(set) var snapshots: [Offset] = []
+    private(set) var manifests: [ManifestFiles.Name] = []
+    /// Segments that were renamed for deletion. Their files are among the debris.
+    private(set) var deleted: Set<Offset> = []
     private(set) var hasEpochs = false
     private(set) var hasMetadata = false
     /// Left behind by something that did not finish; nothing of value.
@@ -51,8 +54,11 @@ struct Inventory {
             swapped.append(offset)
         } else if let range = LogPaths.compactedRange(in: name) {
             compacted.append(range)
+        } else if let manifest = ManifestFiles.Name.parse(name) {
+            manifests.append(manifest)
         } else if [".tmp", ".cleaned", ".deleted", ".swap"].contains(where: name.hasSuffix) {
             debris.append(name)
+            if let offset = LogPaths.offset(in: name, suffix: ".log" + LogPaths.deleted) { deleted.insert(offset) }
         }
         // Anything else is not ours and stays.
     }

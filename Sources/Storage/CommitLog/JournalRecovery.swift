@@ -22,7 +22,7 @@ package struct JournalRecovery {
         package var damagedWrites: UInt64 = 0
     }
 
-    private struct Key: Hashable {
+    struct Key: Hashable {
         let partition: TopicPartition
         let topicID: TopicID
     }
@@ -34,6 +34,8 @@ package struct JournalRecovery {
         var files: [Offset: FileID?] = [:]
         /// Everything below was on the disk, here or there, when the last entry was.
         var durableOffset: Offset?
+        /// Segments that were checked for the bytes before their first entry.
+        var checked: Set<Offset> = []
 
         init(isHere: Bool, marks: LogMarks, cut: JournalPoint?) {
             self.isHere = isHere
@@ -61,39 +63,57 @@ package struct JournalRecovery {
 
     /// Reads the journal to its end. What it has is in the logs' files for good when this returns.
     ///
+    /// - Parameter onLoss: called with evidence of lost records, before replay can hide it.
     /// - Returns: also how far each log reached for certain.
     static func run(
-        _ reader: consuming JournalReader, into disk: any Disk, _ checkpoints: Checkpoints
-    ) throws(DiskError) -> (durableOffsets: [TopicPartition: Offset], report: Report) {
+        _ reader: consuming JournalReader, into disk: any Disk, _ checkpoints: Checkpoints, onLoss: (String) throws(DiskError) -> Void
+    ) throws(DiskError) -> (durableOffsets: [Key: Offset], report: Report) {
         var reader = reader
         defer { reader.close() }
         var recovery = JournalRecovery(disk, checkpoints, journal: reader.id)
         defer { recovery.closeFiles() }
         while try reader.readWrite({ entry, number, bytes throws(DiskError) in
-            try recovery.restore(entry, number: number, bytes)
+            try recovery.restore(entry, number: number, bytes, onLoss)
         }) {}
+        if try reader.isShortened() {
+            try onLoss("the journal was shortened")
+        } else if reader.damagedWrites > 0 {
+            try onLoss("the journal is corrupt")
+        }
         try recovery.sync()
         recovery.report.bytesRead = reader.bytesRead
         recovery.report.damagedWrites = reader.damagedWrites
-        var offsets: [TopicPartition: Offset] = [:]
-        for (key, place) in recovery.places where place.isHere { offsets[key.partition] = place.durableOffset }
-        return (offsets, recovery.report)
+        return (recovery.places.compactMapValues(\.durableOffset), recovery.report)
     }
 
     private mutating func restore(
-        _ entry: JournalEntry, number: UInt64, _ bytes: UnsafeRawBufferPointer
+        _ entry: JournalEntry, number: UInt64, _ bytes: UnsafeRawBufferPointer, _ onLoss: (String) throws(DiskError) -> Void
     ) throws(DiskError) {
         let place = try place(of: Key(partition: entry.partition, topicID: entry.topicID))
-        guard place.isHere else { return }
         if let cut = place.cut, cut.journal == journal, number < cut.entriesBefore { return }
         if entry.isContinuous { place.durableOffset = entry.offsets.upperBound }
+        // If only partition.metadata is lost, opening the log checks it against `durableOffset`.
+        guard place.isHere else { return }
         if entry.offsets.upperBound <= place.marks.recoveryPoint ?? 0 { return }
-        guard let file = try file(of: entry, in: place) else { return }
+        let file = try file(of: entry, in: place)
+        if entry.isContinuous, place.checked.insert(entry.segment).inserted, try lacksBytes(before: entry, in: file, place) {
+            try onLoss("\(LogPaths.file(entry.partition.description, entry.segment, ".log")) is missing or shortened")
+        }
+        guard let file else { return }
         // What is there may be in the page cache only.
         dirty.insert(.file(file))
         if try isPresent(bytes, in: file, at: entry.position) { return }
         try disk.write([bytes], to: file, at: entry.position)
         report.bytesRestored += Int64(bytes.count)
+    }
+
+    /// Whether the segment ends before the entry's position, though retention has not deleted it.
+    private func lacksBytes(before entry: JournalEntry, in file: FileID?, _ place: Place) throws(DiskError) -> Bool {
+        if Canary.ignoresMissingSegments.isChosen { return false }
+        if let file, try disk.size(file) >= entry.position { return false }
+        let inventory = Inventory(try disk.list(entry.partition.description))
+        let start = max(place.marks.startOffset ?? 0, inventory.manifests.map(\.firstOffset).max() ?? 0)
+        return entry.offsets.upperBound > start && !inventory.deleted.contains(entry.segment)
     }
 
     private mutating func place(of key: Key) throws(DiskError) -> Place {
@@ -148,7 +168,7 @@ package struct JournalRecovery {
     }
 
     private func sync() throws(DiskError) {
-        if dirty.count > Self.syncAllAbove { return try disk.syncAll() }
+        if dirty.count > Self.syncAllAbove, disk.isSyncAllReliable { return try disk.syncAll() }
         for target in dirty { try disk.sync(target) }
     }
 

@@ -228,8 +228,9 @@ extension Log {
                 {
                     try commit(headers[firstPending..<index], bytes, start..<at, now: now)
                     // Across a hole too large for an index the new segment begins where the data does.
-                    if !active.canHold(header.lastOffset) { endOffset = Offset(header.baseOffset) }
-                    try roll(now: now)
+                    let leavesGap = !active.canHold(header.lastOffset) && endOffset.value < header.baseOffset
+                    if leavesGap { endOffset = Offset(header.baseOffset) }
+                    try roll(leavingGap: leavesGap, now: now)
                     start = at
                     firstPending = index
                 }

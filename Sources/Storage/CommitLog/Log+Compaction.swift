@@ -58,17 +58,18 @@ extension Log {
 
     /// Gives what compaction made of some segments a name that says whose place it takes. Should the log be cut before it does, the name goes.
     /// - Returns: false when one of them is gone, or another one by now.
-    func announce(_ old: ArraySlice<SegmentView>) throws(DiskError) -> Bool {
+    func announce(_ old: ArraySlice<SegmentView>, as fresh: Segment) throws(DiskError) -> Bool {
         guard let first = old.first, let last = old.last, place(of: old) != nil else { return false }
         let path = LogPaths.compacted(directory, first.baseOffset..<last.endOffset)
         try disk.rename(LogPaths.file(directory, first.baseOffset, ".log") + LogPaths.cleaned, to: path)
-        announcedCompaction = path
+        announcedCompaction = (path, try .init(fresh, end: last.endOffset, disk))
+        try updateManifest(force: true)
         return true
     }
 
     /// The log is cut: what was compacted of it may be of another history.
     func dropAnnounced() throws(DiskError) {
-        if let path = announcedCompaction { try disk.remove(path) }
+        if let path = announcedCompaction?.path { try disk.remove(path) }
         announcedCompaction = nil
     }
 
@@ -81,7 +82,7 @@ extension Log {
 
     /// Puts what was announced in their place; its name is on the disk. An error leaves the old ones where they were.
     func replace(_ old: ArraySlice<SegmentView>, now: Timestamp) throws(DiskError) -> Bool {
-        guard let first = old.first, let compacted = announcedCompaction, let place = place(of: old) else { return false }
+        guard let first = old.first, let compacted = announcedCompaction?.path, let place = place(of: old) else { return false }
         announcedCompaction = nil
         var renamed: [(from: String, to: String)] = []
         func rename(_ from: String, _ to: String) throws(DiskError) {

@@ -6,7 +6,7 @@ extension Log {
     ///
     /// After a clean stop that is a handful of system calls; else everything behind the recovery point is read and
     /// checked. What never became whole at the very end is cut. Damage with sound batches behind it is an error, and
-    /// nothing is changed then.
+    /// nothing is changed then. With `checkpoints`, so is a missing or shortened segment (`SegmentCheck`).
     /// - Parameter topicID: compared with what `partition.metadata` says, which is written when it is missing; nil: it
     ///   is taken from there (zero when missing).
     package static func open(
@@ -18,15 +18,24 @@ extension Log {
         do {
             let inventory = Inventory(try disk.list(directory))
             let (id, isWritten) = try findTopicID(disk, directory, inventory, expected: topicID)
+            var start = start
+            // On a full disk, only the manifest has recorded a deletion.
+            if let first = inventory.manifests.map(\.firstOffset).max() { start.logStartOffset = max(first, start.logStartOffset ?? 0) }
             let log = Log(
                 disk: disk, checkpoints: checkpoints, topicPartition: topicPartition, topicID: id, config: config,
                 startOffset: start.logStartOffset ?? 0)
-            var recovery = Recovery(log: log, start: start, inventory: inventory, now: now)
-            try recovery.run()
+            try log.manifest.load(inventory.manifests)
+            var recovery = try Recovery(log: log, start: start, inventory: inventory, now: now)
+            do { try recovery.run() } catch {
+                for segment in log.segments { segment.close(disk) }
+                throw error
+            }
             // What was lost must not be vouched for when the log has grown again.
             if let point = start.recoveryPoint, log.recoveryPoint < point {
                 try checkpoints?.willCut(topicPartition, id, to: log.recoveryPoint)
             }
+            // After a crash the manifest may be in the page cache only.
+            try log.updateManifest(force: !start.clean || !log.manifest.isNewestReadable)
             if !isWritten {
                 if id != .zero { try log.writeMetadata() }
                 log.isInPlace = false

@@ -125,10 +125,13 @@ extension Log {
     }
 
     /// A crash must not bring some of a deleted segment back: the journal may have it in part.
-    private func willDelete(below offset: Offset) throws(DiskError) {
+    /// The decision is durable first, so that the next start does not take the deletion for a loss.
+    func willDelete(below offset: Offset) throws(DiskError) {
+        try manifest.advance(to: offset)
         do throws(DiskError) { try checkpoints?.willDelete(topicPartition, topicID, below: offset) } catch {
             // What makes room need not wait for room.
-            guard error.reason == .noSpace else { throw error }
+            guard error.isResourceShortage else { throw error }
+            try disk.sync(.directory(directory))
         }
     }
 

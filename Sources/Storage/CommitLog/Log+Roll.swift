@@ -3,8 +3,11 @@ package import Vocabulary
 
 extension Log {
     /// Closes the active segment and begins the next at the log's end. Nothing is synced: the next sync covers it.
-    func roll(now: Timestamp) throws(DiskError) {
+    ///
+    /// - Parameter leavingGap: the last batch ends before the log does, which the present manifest would report as a loss.
+    func roll(leavingGap: Bool = false, now: Timestamp) throws(DiskError) {
         let old = active
+        if leavingGap { try manifest.discard() }
         if old.size == 0 {
             // Never written to: replaced by one that begins at the end.
             guard old.baseOffset != endOffset else { return }
@@ -13,6 +16,7 @@ extension Log {
             try removeFiles(of: old)
             segments[segments.count - 1] = fresh
         } else {
+            if checkpoints != nil, segments.count == 1, !leavingGap { try manifest.begin(at: old.baseOffset) }
             try old.seal(disk)
             old.index.dropTail()
             old.times.dropTail()

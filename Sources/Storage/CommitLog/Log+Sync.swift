@@ -23,6 +23,7 @@ extension Log {
             try takeSnapshot()
             recovery = endOffset
         }
+        if checkpoint || dirt.isDirectoryDirty { try updateManifest() }
         let number = dirt.nextNumber
         dirt.nextNumber += 1
         let epochs = try writeEpochs(number)
@@ -42,7 +43,7 @@ extension Log {
             SyncInFlight(
                 number: number, targets: targets, upTo: endOffset, recoveryPoint: recovery,
                 coversDirectory: dirt.isDirectoryDirty, coversRoot: dirt.isRootDirty,
-                renamedBefore: dirt.epochs.renamedVersion, temporary: temporary,
+                renamedBefore: dirt.epochs.renamedVersion, temporary: temporary, manifestGeneration: manifest.generation,
                 epochs: epochs.map { ($0.path, dirt.epochs.version) }))
         var sync = LogSync(targets: targets, upTo: endOffset, number: number)
         if dirt.isRootDirty, let checkpoints { sync.place = (checkpoints, topicPartition, topicID) }
@@ -63,7 +64,7 @@ extension Log {
         } catch {
             // The records need not wait for room: the recovery point does, and finds the epochs in the batches.
             try? disk.remove(path)
-            guard error.reason == .noSpace else { throw error }
+            guard error.isResourceShortage else { throw error }
             return nil
         }
         dirt.epochs.wrote()
@@ -88,6 +89,7 @@ extension Log {
             dirt.inFlight.removeFirst()
             for file in first.temporary { disk.close(file) }
             if first.coversDirectory { dirt.epochs.directorySynced(since: first.renamedBefore) }
+            try manifest.remove(before: first.manifestGeneration)
             if first.coversRoot { isInPlace = true }
             if let (path, version) = first.epochs {
                 try disk.rename(path, to: directory + "/" + LogPaths.epochs)

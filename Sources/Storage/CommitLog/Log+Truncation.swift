@@ -1,4 +1,5 @@
 import Ports
+import Records
 package import Vocabulary
 
 extension Log {
@@ -15,25 +16,45 @@ extension Log {
         let place = try place(of: offset, in: segment)
         let newEnd = place.map { min(offset, Offset($0.baseOffset)) } ?? offset
         let position = place?.position ?? segment.size
-        do throws(DiskError) { try checkpoints?.willCut(topicPartition, topicID, to: newEnd) } catch { throw .disk(error) }
+        let batchesEnd: Offset
+        do throws(DiskError) {
+            batchesEnd = try endOfBatches(before: position, inSegment: index) ?? newEnd
+            try checkpoints?.willCut(topicPartition, topicID, to: newEnd, recoveryPoint: batchesEnd)
+        } catch {
+            throw .disk(error)
+        }
+        recoveryPoint = min(recoveryPoint, batchesEnd)
         reader.willCut(to: newEnd, at: position)
         defer { show() }
         do {
+            if position == 0, newEnd > segment.baseOffset { try manifest.discard() }
             // One that would be empty goes too: a file never has other bytes where some were.
             let kept = position > 0 ? index + 1 : index
             for gone in segments[kept...].reversed() { try delete(gone, now: now) }
             segments.removeSubrange(kept...)
             mustTruncate = false
             if position == 0 {
-                segments.append(try Segment.create(disk, directory, newEnd, now: now))
+                segments.append(try createSegment(at: newEnd, now: now))
             } else {
-                try cut(segment, to: newEnd, at: position)
+                try disk.waitingForDescriptors { () throws(DiskError) in try cut(segment, to: newEnd, at: position) }
             }
             try endMoved(to: newEnd, now: now)
+            // Inside a gap left by compaction, only a new segment can record where the log ends.
+            if position > 0, batchesEnd < newEnd { try roll(leavingGap: true, now: now) }
+            try updateManifest()
             try disk.sync(.directory(directory))
         } catch {
             throw .disk(error)
         }
+    }
+
+    /// Where recovery would find the log's end if everything from `position` on were gone. Nil: a corrupt batch is in the way.
+    private func endOfBatches(before position: Int64, inSegment index: Int) throws(DiskError) -> Offset? {
+        let (segment, limit) = position == 0 && index > 0 ? (segments[index - 1], segments[index - 1].size) : (segments[index], position)
+        let entry = try segment.index.last(disk) { $0.position < limit }
+        var end = segment.baseOffset
+        let reached = try walk(segment, from: Int64(entry?.1.position ?? 0), to: limit) { header, _ in end = Offset(header.nextOffset) }
+        return reached == limit ? end : nil
     }
 
     /// What the journal has of a log counts for nothing once that is cut: so what stays must be in its files.
@@ -44,6 +65,10 @@ extension Log {
         for target in sync.targets { try disk.sync(target) }
         try LogSync.targetsSynced([sync])
         try syncCompleted(sync)
+    }
+
+    private func createSegment(at offset: Offset, now: Timestamp) throws(DiskError) -> Segment {
+        try disk.waitingForDescriptors { () throws(DiskError) in try Segment.create(disk, directory, offset, now: now) }
     }
 
     private func cut(_ segment: Segment, to newEnd: Offset, at position: Int64) throws(DiskError) {
@@ -58,14 +83,20 @@ extension Log {
 
     /// Throws everything away and begins anew at `offset`: a follower too far behind its leader's log start.
     package func truncateFully(startAt offset: Offset, now: Timestamp) throws(LogError) {
-        do throws(DiskError) { try checkpoints?.willCut(topicPartition, topicID, to: offset) } catch { throw .disk(error) }
+        do throws(DiskError) {
+            try manifest.discard()
+            try checkpoints?.willCut(topicPartition, topicID, to: offset)
+            try willDelete(below: offset)
+        } catch {
+            throw .disk(error)
+        }
         reader.withdraw()
         defer { show() }
         do {
             // An empty log has no last epoch: after a crash it must not claim that of records it has given up.
             for path in dirt.dropEpochs() + [directory + "/" + LogPaths.epochs] { try disk.remove(path) }
             for segment in segments { try delete(segment, now: now) }
-            segments = [try Segment.create(disk, directory, offset, now: now)]
+            segments = [try createSegment(at: offset, now: now)]
             mustTruncate = false
             startOffset = offset
             for snapshot in snapshots { try disk.remove(LogPaths.file(directory, snapshot, ".snapshot")) }
@@ -94,7 +125,7 @@ extension Log {
             try disk.remove(LogPaths.file(directory, last, ".snapshot"))
             snapshots.removeLast()
         }
-        try rebuildProducers(abortedFrom: offset, now: now)
+        _ = try disk.waitingForDescriptors { () throws(DiskError) in try rebuildProducers(abortedFrom: offset, now: now) }
     }
 
     /// Moves the log's start up (KIP-107); segments wholly below it go.

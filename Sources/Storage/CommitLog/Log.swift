@@ -26,7 +26,7 @@ package final class Log: @unchecked Sendable {
     /// Compaction has left each key once below.
     var compactedUpTo: Offset = 0
     /// A file that is about to take the place of some segments.
-    var announcedCompaction: String?
+    var announcedCompaction: (path: String, entry: SegmentManifest.Entry)?
     /// Of all segments; deleted ones do not count, even while their files are there.
     package internal(set) var sizeBytes: Int64 = 0
 
@@ -36,6 +36,7 @@ package final class Log: @unchecked Sendable {
     let directory: String
     /// In order; the last one is the active one.
     var segments: [Segment] = []
+    var manifest: ManifestFiles
     var epochs = LeaderEpochs()
     var producerStates = ProducerStates()
     /// Open ones, and some that are over.
@@ -81,6 +82,7 @@ package final class Log: @unchecked Sendable {
         syncedOffset = startOffset
         recoveryPoint = startOffset
         directory = topicPartition.description
+        manifest = ManifestFiles(disk: disk, directory: directory)
     }
 
     package var segmentCount: Int { segments.count }
@@ -106,6 +108,7 @@ package final class Log: @unchecked Sendable {
                 defer { disk.close(file) }
                 guard try disk.size(file) == 0 else { throw DiskError(.exists, "create", path) }
             }
+            for name in names where ManifestFiles.Name.parse(name) != nil { try disk.remove(log.directory + "/" + name) }
             try checkpoints?.willMake(topicPartition, topicID)
             log.segments = [try Segment.create(disk, log.directory, startOffset, now: now)]
             try log.writeMetadata()

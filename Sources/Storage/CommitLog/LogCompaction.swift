@@ -183,14 +183,29 @@ package struct LogCompaction {
         try fresh.seal(disk)
         for file in fresh.files { try disk.sync(.file(file)) }
         let time = now
+        var manifest: (file: FileID?, generation: Int) = (nil, 0)
+        defer { if let file = manifest.file { disk.close(file) } }
         // From here on a start finishes it.
         let isAnnounced = try replace { log throws(LogError) in
-            do throws(DiskError) { return try log.announce(old) } catch { throw .disk(error) }
+            do throws(DiskError) {
+                guard try log.announce(old, as: fresh) else { return false }
+                manifest = (try log.manifest.openNewest(), log.manifest.generation)
+                return true
+            } catch {
+                throw .disk(error)
+            }
         }
         guard isAnnounced else { return giveUp() }
+        // The manifest must allow the new segment before the old ones disappear.
+        if let file = manifest.file { try disk.sync(.file(file)) }
         try disk.sync(.directory(directory))
         let isPlaced = try replace { log throws(LogError) in
-            do throws(DiskError) { return try log.replace(old, now: time) } catch { throw .disk(error) }
+            do throws(DiskError) {
+                try log.manifest.remove(before: manifest.generation)
+                return try log.replace(old, now: time)
+            } catch {
+                throw .disk(error)
+            }
         }
         if isPlaced {
             rewrite = nil

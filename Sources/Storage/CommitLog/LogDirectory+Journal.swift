@@ -8,11 +8,13 @@ struct JournalReference: Equatable {
     var id: UUID128
     /// Where its file was.
     var directory: String
+    /// That was the log directory itself, which may be mounted at another path by now.
+    var isInLogDirectory = false
 
     static let fileName = "journal.properties"
 
     func encode() -> [UInt8] {
-        Array("version=1\njournal.id=\(id)\njournal.dir=\(directory)\n".utf8)
+        Array("version=1\njournal.id=\(id)\njournal.dir=\(directory)\njournal.in.log.dir=\(isInLogDirectory)\n".utf8)
     }
 
     static func decode(_ bytes: [UInt8]) -> JournalReference? {
@@ -23,7 +25,8 @@ struct JournalReference: Equatable {
             properties[line[..<equals]] = line[line.index(after: equals)...]
         }
         guard properties["version"] == "1", let id = properties["journal.id"].flatMap({ UUID128(String($0)) }) else { return nil }
-        return JournalReference(id: id, directory: String(properties["journal.dir"] ?? ""))
+        return JournalReference(
+            id: id, directory: String(properties["journal.dir"] ?? ""), isInLogDirectory: properties["journal.in.log.dir"] == "true")
     }
 }
 
@@ -36,21 +39,23 @@ extension LogDirectory {
     /// - Parameters:
     ///   - place: where journals lie: this directory's disk, or another.
     ///   - settings: nil: none is wanted.
+    ///   - repairs: other brokers have replicas, so a lost journal sets `hasUnreportedLoss` instead of throwing.
     /// - Returns: nil where there is none, also for want of room: each log's files are synced then.
     /// - Throws: `journalMissing` when records may be in a journal that is not there.
     package func beginJournal(
-        on place: any Disk, id: UUID128, settings: Journal.Settings?
+        on place: any Disk, id: UUID128, settings: Journal.Settings?, repairs: Bool = false
     ) throws(LogDirectoryError) -> Journal? {
         do {
-            let reference = try readReference()
-            if !wasClean, let reference, !Canary.ignoresJournal.isChosen { try complete(from: place, reference) }
+            if !wasClean { try recover(from: place, repairs: repairs) }
+            if !disk.exists(CheckpointJournal.fileName) { try MarkerFile.expectsCheckpoints.clear(on: disk) }
             // The logs have everything. Should this start end here, the next one needs no journal.
             try forgetJournal()
             guard let settings else { return nil }
             do throws(DiskError) {
                 let journal = try Journal.begin(place, journalFileName, id: id, settings: settings)
-                let next = JournalReference(id: id, directory: place.name)
+                let next = JournalReference(id: id, directory: place.name, isInLogDirectory: place === disk)
                 try disk.replaceWhole(JournalReference.fileName, next.encode(), directory: "")
+                try MarkerFile.expectsJournal(id).setIfPossible(on: disk)
                 checkpoints.use(journal)
                 return journal
             } catch {
@@ -64,6 +69,45 @@ extension LogDirectory {
         } catch {
             invariantFailed("\(error)")
         }
+    }
+
+    /// Replays the journal after a crash, and records any evidence of loss that a crash cannot explain.
+    private func recover(from place: any Disk, repairs: Bool) throws {
+        let expected = try MarkerFile.expectedJournals(on: disk).first
+        let reference: JournalReference?
+        do { reference = try readReference() } catch LogDirectoryError.damaged where repairs {
+            try recordLoss("\(JournalReference.fileName) is corrupt")
+            reference = expected.map { JournalReference(id: $0, directory: place.name) }
+        }
+        if checkpoints.wasJournalCorrupt {
+            try recordLoss("\(CheckpointJournal.fileName) is corrupt")
+        } else if reference?.id == expected, disk.exists(MarkerFile.expectsCheckpoints.name), !disk.exists(CheckpointJournal.fileName) {
+            try recordLoss("\(CheckpointJournal.fileName) is missing")
+        }
+        guard let reference else {
+            if let expected, try journalID(on: place) ?? expected == expected { try recordLoss("\(JournalReference.fileName) is missing") }
+            return
+        }
+        if Canary.ignoresJournal.isChosen { return }
+        let isSamePlace = reference.directory == place.name || reference.isInLogDirectory && place === disk
+        do {
+            try complete(from: place, reference)
+        } catch LogDirectoryError.journalMissing(let journal, _, let why, _) where repairs && isSamePlace {
+            try recordLoss("the journal \(journal) cannot be read: \(why)")
+        }
+    }
+
+    private func journalID(on place: any Disk) throws(DiskError) -> UUID128? {
+        guard place.exists(journalFileName) else { return nil }
+        let file = try place.open(journalFileName, .existing)
+        defer { place.close(file) }
+        let reader = try JournalReader(place, file)
+        reader?.close()
+        return reader?.id
+    }
+
+    func stopExpectingJournal() throws(DiskError) {
+        for id in try MarkerFile.expectedJournals(on: disk) { try MarkerFile.expectsJournal(id).clear(on: disk) }
     }
 
     private func readReference() throws -> JournalReference? {
@@ -94,11 +138,12 @@ extension LogDirectory {
             throw missing("the one there is another, or an older copy")
         }
         completion.withLock { $0 = nil }
-        let outcome = try JournalRecovery.run(reader, into: disk, checkpoints)
+        let outcome = try JournalRecovery.run(reader, into: disk, checkpoints, onLoss: recordLoss)
         completion.withLock { $0 = outcome }
     }
 
     private func forgetJournal() throws(DiskError) {
+        try stopExpectingJournal()
         guard disk.exists(JournalReference.fileName) else { return }
         try disk.remove(JournalReference.fileName)
         try disk.sync(.directory(""))

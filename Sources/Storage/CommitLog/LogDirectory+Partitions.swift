@@ -2,7 +2,7 @@ package import Ports
 package import Vocabulary
 
 extension LogDirectory {
-    private static let deletedSuffix = "-delete"
+    static let deletedSuffix = "-delete"
     private static let straySuffix = "-stray"
     /// Bytes kept free in a name for telling strays apart.
     private static let numberRoom = 8

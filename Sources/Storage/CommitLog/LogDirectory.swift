@@ -45,28 +45,48 @@ package final class LogDirectory: Sendable {
     /// The broker before us stopped cleanly. Its marker is gone by now.
     package let wasClean: Bool
     /// Sentences for the operator's log.
-    package let warnings: [String]
+    package var warnings: [String] { findings.withLock { $0.warnings } }
+    /// The contents of `storage-epoch` when the directory was opened; nil if the file was missing or corrupt.
+    package let storageEpoch: Int64?
+    /// When the directory was opened, `storage-epoch` was a copy of the file that the broker had written.
+    package let isCopy: Bool
+    private let findings: Mutex<(warnings: [String], hasUnreportedLoss: Bool)>
     package let checkpoints: Checkpoints
     /// What the journal completed the logs with, and how far each reached for certain.
-    let completion = Mutex<(durableOffsets: [TopicPartition: Offset], report: JournalRecovery.Report)?>(nil)
+    let completion = Mutex<(durableOffsets: [JournalRecovery.Key: Offset], report: JournalRecovery.Report)?>(nil)
 
-    private static let cleanMarker = ".kafka_cleanshutdown"
+    static let cleanMarker = ".kafka_cleanshutdown"
 
     private init(
-        disk: any Disk, identity: DirectoryIdentity, wasClean: Bool, warnings: [String], checkpoints: Checkpoints
+        disk: any Disk, identity: DirectoryIdentity, wasClean: Bool, warnings: [String], checkpoints: Checkpoints,
+        epochFile: StorageEpochFile?, hasUnreportedLoss: Bool
     ) {
         self.disk = disk
         self.identity = identity
         self.wasClean = wasClean
-        self.warnings = warnings
+        storageEpoch = epochFile?.epoch
+        isCopy = epochFile?.isCopy(on: disk) ?? false
+        findings = Mutex((warnings, hasUnreportedLoss))
         self.checkpoints = checkpoints
     }
 
     /// Whose the directory is, without touching it; nil when it is new.
     package static func identity(of disk: any Disk) throws(LogDirectoryError) -> DirectoryIdentity? {
+        try readIdentity(disk).identity
+    }
+
+    /// Falls back to the copy in `storage-epoch` if `meta.properties` is not intact.
+    private static func readIdentity(_ disk: any Disk) throws(LogDirectoryError) -> (identity: DirectoryIdentity?, isIntact: Bool) {
         do {
-            guard let bytes = try disk.readWhole(DirectoryIdentity.fileName) else { return nil }
-            return try DirectoryIdentity.decode(bytes, path: disk.name + "/" + DirectoryIdentity.fileName)
+            guard let bytes = try disk.readWhole(DirectoryIdentity.fileName) else {
+                return (try StorageEpochFile.read(from: disk)?.identity, false)
+            }
+            do throws(LogDirectoryError) {
+                return (try DirectoryIdentity.decode(bytes, path: disk.name + "/" + DirectoryIdentity.fileName), true)
+            } catch {
+                guard let copy = try StorageEpochFile.read(from: disk) else { throw error }
+                return (copy.identity, false)
+            }
         } catch let error as DiskError {
             throw .disk(error)
         } catch let error as LogDirectoryError {
@@ -80,7 +100,7 @@ package final class LogDirectory: Sendable {
     package static func open(
         _ disk: any Disk, identity: DirectoryIdentity
     ) throws(LogDirectoryError) -> LogDirectory {
-        let found = try Self.identity(of: disk)
+        let (found, isIntact) = try readIdentity(disk)
         if let found { try check(found, against: identity, in: disk.name) }
         do {
             if found == nil {
@@ -90,7 +110,14 @@ package final class LogDirectory: Sendable {
                 try disk.replaceWhole(DirectoryIdentity.fileName, identity.encode(), directory: "")
             }
             var warnings: [String] = []
+            if let found, !isIntact {
+                try disk.replaceWhole(DirectoryIdentity.fileName, found.encode(), directory: "")
+                warnings.append("\(DirectoryIdentity.fileName) was missing or corrupt; restored it from \(StorageEpochFile.fileName)")
+            }
             let checkpoints = try Checkpoints.load(disk, &warnings)
+            let epochFile = try StorageEpochFile.read(from: disk).flatMap { $0.identity == found ? $0 : nil }
+            let entries = try disk.list("")
+            for entry in entries where entry.isDirectory { checkpoints.savedTails.add(entry.name) }
             let wasClean = disk.exists(cleanMarker)
             if wasClean {
                 // Gone for good before the first write, or a later crash would pass for a clean stop.
@@ -99,7 +126,8 @@ package final class LogDirectory: Sendable {
             }
             return LogDirectory(
                 disk: disk, identity: found ?? identity, wasClean: wasClean, warnings: warnings,
-                checkpoints: checkpoints)
+                checkpoints: checkpoints, epochFile: epochFile,
+                hasUnreportedLoss: entries.contains { $0.name == MarkerFile.unreportedLoss.name })
         } catch {
             throw .disk(error)
         }
@@ -120,6 +148,31 @@ package final class LogDirectory: Sendable {
         }
     }
 
+    // MARK: Trust
+
+    /// Replaces `storage-epoch` atomically and durably. `storageEpoch` and `isCopy` keep their values.
+    package func writeStorageEpoch(_ epoch: Int64) throws(DiskError) {
+        try StorageEpochFile.write(epoch: epoch, identity: identity, to: disk)
+    }
+
+    /// This start or an earlier one found that any log here may lack acknowledged records, and the controller has not been told.
+    package var hasUnreportedLoss: Bool { findings.withLock { $0.hasUnreportedLoss } }
+
+    /// Call once the controller has committed the loss.
+    package func clearUnreportedLoss() throws(DiskError) {
+        try MarkerFile.unreportedLoss.clear(on: disk)
+        findings.withLock { $0.hasUnreportedLoss = false }
+    }
+
+    /// Call before the evidence is overwritten.
+    func recordLoss(_ evidence: String) throws(DiskError) {
+        if !Canary.forgetsJournalDamage.isChosen { try MarkerFile.unreportedLoss.set(on: disk) }
+        findings.withLock {
+            $0.hasUnreportedLoss = true
+            $0.warnings.append("\(evidence); acknowledged records may be missing, and are fetched from other replicas if there are any")
+        }
+    }
+
     // MARK: Logs
 
     /// What `Log.open` needs to know of a log.
@@ -127,12 +180,13 @@ package final class LogDirectory: Sendable {
         let marks = checkpoints.marks(of: partition, topicID)
         return RecoveryStart(
             recoveryPoint: marks.recoveryPoint, logStartOffset: marks.startOffset,
-            durableOffset: completion.withLock { $0?.durableOffsets[partition] }, clean: wasClean)
+            durableOffset: completion.withLock { $0?.durableOffsets[.init(partition: partition, topicID: topicID)] }, clean: wasClean)
     }
 
     /// All logs are closed and the checkpoints written: the last act of a clean stop.
     package func markClean() throws(DiskError) {
         // What the journal has is in the logs by now, and other programs may change these before we see them again.
+        try stopExpectingJournal()
         try disk.remove(JournalReference.fileName)
         try disk.replaceWhole(
             Self.cleanMarker, Array(#"{"version":0,"brokerEpoch":-1}"#.utf8), directory: "")

@@ -52,7 +52,7 @@ package struct LogSync: Sendable {
         guard let checkpoints = places.first?.checkpoints else { return }
         do throws(DiskError) { try checkpoints.noteInPlace(places.map { ($0.partition, $0.topicID) }) } catch {
             // The records need not wait for room.
-            if error.reason != .noSpace { throw error }
+            if !error.isResourceShortage { throw error }
         }
     }
 }

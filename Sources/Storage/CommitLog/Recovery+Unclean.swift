@@ -52,8 +52,8 @@ extension Recovery {
             if let next, next <= point {
                 end = try checkSealed(segment, next: next)
             } else {
-                if index > 0, end < segment.baseOffset, segment.baseOffset > point, !log.config.cleanupCompact
-                {
+                if index > 0, end < segment.baseOffset, segment.baseOffset > point, !allowsGap(before: index) {
+                    try checkEnd(end, of: log.segments[index - 1])
                     if let durable = start.durableOffset, end < durable {
                         throw LogError.corrupted(
                             path: segment.path, offset: end, position: 0,
@@ -69,6 +69,7 @@ extension Recovery {
             }
             index += 1
         }
+        try checkEnd(end, of: log.active)
         log.endOffset = end
         log.syncedOffset = min(point, end)
         log.recoveryPoint = min(point, end)
@@ -87,6 +88,15 @@ extension Recovery {
         log.dirt.isDirectoryDirty = true
         log.dirt.isRootDirty = true
         if log.endOffset > log.syncedOffset { log.unsyncedSince = now }
+    }
+
+    private func allowsGap(before index: Int) -> Bool {
+        if start.acceptsMissingSegments, log.config.cleanupCompact { return true }
+        return check?.explainsGap(after: log.segments[index - 1], next: log.segments[index].baseOffset) ?? log.config.cleanupCompact
+    }
+
+    private mutating func checkEnd(_ end: Offset, of segment: Segment) throws(LogError) {
+        try handle(check?.missingTail(after: end, in: segment.baseOffset, size: segment.size))
     }
 
     private func finishActive() { log.active.reservedUpTo = -1 }
@@ -111,6 +121,7 @@ extension Recovery {
                 path: segment.path, offset: next, position: segment.size,
                 detail: "it reaches offset \(end), into the next segment, which begins at \(next)")
         }
+        if end < next, check?.explainsGap(after: segment, next: next) == false { try checkEnd(end, of: segment) }
         if end < next, !log.config.cleanupCompact {
             report.warnings.append("offsets \(end) to \(next) are missing before segment \(next)")
         }
@@ -250,6 +261,8 @@ extension Recovery {
                     detail: "\(detail); everything below offset \(point) was synced")
             case .batch(let header):
                 if let expected = expectedLast, expected != header.lastOffset { return nil }
+                // The time index covers every indexed batch, unless it was shortened.
+                if expectedLast != nil, segment.maxTimestamp < header.maxTimestamp { return nil }
                 expectedLast = nil
                 if header.baseOffset >= point.value { return (position, end) }
                 if strict, segment.bytesSinceEntry > log.config.indexIntervalBytes { return nil }

@@ -13,11 +13,14 @@ struct Recovery {
     var mustSync: [SyncTarget] = []
     /// The epochs' checkpoint was there and sound.
     var areEpochsKnown = false
+    /// Nil for the metadata log, which the quorum verifies.
+    let check: SegmentCheck?
 
     var disk: any Disk { log.disk }
     private var segments: [Segment] { log.segments }
 
-    init(log: Log, start: RecoveryStart, inventory: Inventory, now: Timestamp) {
+    init(log: Log, start: RecoveryStart, inventory: Inventory, now: Timestamp) throws(DiskError) {
+        check = log.checkpoints == nil || Canary.ignoresMissingSegments.isChosen ? nil : try SegmentCheck(log, start, inventory)
         self.log = log
         self.start = start
         self.inventory = inventory
@@ -25,19 +28,48 @@ struct Recovery {
     }
 
     mutating func run() throws {
+        try handle(check?.missingSegment())
+        try recordCompactions()
         try openSegments()
+        try handle(check?.shortenedSegment())
+        let lacksAborted = check?.lacksAbortedTransactions ?? false
+        for segment in segments.dropLast() where try hasIndexes(segment) && check?.hasShortenedIndex(segment) == true { try rebuild(segment) }
         try loadEpochs()
         log.snapshots = inventory.snapshots
         if try !openClean() { try openUnclean() }
-        try loadTransactions()
+        try loadTransactions(lacksAborted: lacksAborted)
         for target in mustSync { try disk.sync(target) }
         log.sizeBytes = segments.reduce(0) { $0 + $1.size }
         try settleStart()
     }
 
-    private mutating func loadTransactions() throws {
-        if !inventory.swapped.isEmpty || !inventory.compacted.isEmpty || segments.contains(where: \.aborted.isDamaged) {
+    /// Throws, unless there is no other replica to repair the loss from.
+    mutating func handle(_ loss: SegmentCheck.Loss?) throws(LogError) {
+        guard let loss else { return }
+        let path = LogPaths.file(log.directory, loss.segment, ".log")
+        guard start.acceptsMissingSegments else {
+            throw .corrupted(path: path, offset: loss.segment, position: loss.position, detail: loss.detail)
+        }
+        report.warnings.append("\(path): \(loss.detail); the partition has no other replica and continues without these records")
+    }
+
+    /// The manifest must allow a compacted segment before recovery puts it in place.
+    private func recordCompactions() throws(DiskError) {
+        guard !inventory.compacted.isEmpty, let check, let manifest = check.manifest else { return }
+        if let file = try log.manifest.write(manifest, firstOffset: check.startOffset) {
+            defer { disk.close(file) }
+            try disk.sync(.file(file))
+        }
+        try disk.sync(.directory(log.directory))
+    }
+
+    private mutating func loadTransactions(lacksAborted: Bool) throws {
+        if lacksAborted || !inventory.swapped.isEmpty || !inventory.compacted.isEmpty || segments.contains(where: \.aborted.isDamaged) {
             try log.rebuildAborted(now: now)
+            // These entries are below the recovery point, so no later recovery would find them again.
+            _ = try log.active.flushAborted(disk)
+            mustSync += segments.compactMap(\.aborted.file).map(SyncTarget.file) + [.directory(log.directory)]
+            if lacksAborted { report.rebuiltIndexes += 1 }
         }
         log.transactions = UnstableTransactions(open: log.producerStates.openTransactions)
         try log.findLastAborted()

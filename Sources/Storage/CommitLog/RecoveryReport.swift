@@ -9,6 +9,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var durableOffset: Offset?
     /// The directory was shut down cleanly: `recoveryPoint` is the log's end.
     package var clean: Bool
+    /// There is no other replica to repair from: open with what is left and warn, instead of throwing `corrupted`.
+    package var acceptsMissingSegments = false
 
     package init(recoveryPoint: Offset? = nil, logStartOffset: Offset? = nil, durableOffset: Offset? = nil, clean: Bool = false) {
         self.recoveryPoint = recoveryPoint

@@ -114,7 +114,7 @@ package final class Journal: Sendable {
             let tail = JournalFormat.Tail(id: id, serial: 1, write: 1, position: JournalFormat.firstWrite)
             let buffer = JournalBuffer()
             defer { withExtendedLifetime(buffer) {} }
-            try disk.write([buffer.fill(with: tail)], to: file, at: 0)
+            try disk.write([buffer.fill(with: tail, fileSize: end)], to: file, at: 0)
             try disk.sync(.file(file))
             try disk.sync(.directory(""))
             return Journal(disk: disk, file: file, id: id, settings: settings, end: end, tailSerial: 1)
@@ -156,13 +156,13 @@ package final class Journal: Sendable {
 
     /// What is to be written now; nil when there is nothing, or enough is under way. The caller sees to it, and calls `ended`.
     package func nextWrite() -> (write: DurableWrite, ticket: Ticket)? {
-        let next = state.withLock { state -> (buffer: JournalBuffer, number: UInt64, entriesBefore: UInt64, position: Int64)? in
+        let next = state.withLock { state -> (buffer: JournalBuffer, number: UInt64, entriesBefore: UInt64, position: Int64, fileSize: Int64)? in
             guard !state.filling.isEmpty, state.underWay.count < JournalFormat.writesAtOnce,
                 state.underWay.isEmpty || state.filling.count >= Self.besideBytes
             else { return nil }
             let buffer = state.filling
             let position = state.ring.take(JournalFormat.roundedUp(buffer.count))
-            let next = (buffer: buffer, number: state.number, entriesBefore: state.entriesBefore, position: position)
+            let next = (buffer: buffer, number: state.number, entriesBefore: state.entriesBefore, position: position, fileSize: state.ring.end)
             state.last = Mark(write: state.number, position: position)
             state.underWay.append(UnderWay(number: state.number, waiting: state.waiting, buffer: buffer))
             state.number += 1
@@ -173,7 +173,7 @@ package final class Journal: Sendable {
         }
         guard let next else { return nil }
         // Nobody else has a buffer once it is under way: it is summed up outside of the lock.
-        let bytes = next.buffer.finish(number: next.number, entriesBefore: next.entriesBefore, id: id)
+        let bytes = next.buffer.finish(number: next.number, entriesBefore: next.entriesBefore, id: id, fileSize: next.fileSize)
         return (DurableWrite(file: file, position: next.position, bytes: bytes), Ticket(kind: .entries(number: next.number)))
     }
 
@@ -258,7 +258,7 @@ package final class Journal: Sendable {
             return (tail, state.spares.popLast() ?? JournalBuffer())
         }
         guard let mark, let (tail, buffer) = next else { return nil }
-        let write = DurableWrite(file: file, position: 0, bytes: buffer.fill(with: tail))
+        let write = DurableWrite(file: file, position: 0, bytes: buffer.fill(with: tail, fileSize: state.withLock { $0.ring.end }))
         return (write, Ticket(kind: .tail(mark, buffer)))
     }
 

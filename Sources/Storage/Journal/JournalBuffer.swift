@@ -41,9 +41,12 @@ final class JournalBuffer: @unchecked Sendable {
 
     /// Sums it up.
     /// - Returns: whole blocks, for as long as nothing more is done with the buffer.
-    func finish(number: UInt64, entriesBefore: UInt64, id: UUID128) -> UnsafeRawBufferPointer {
+    func finish(number: UInt64, entriesBefore: UInt64, id: UUID128, fileSize: Int64) -> UnsafeRawBufferPointer {
         let end = JournalFormat.roundedUp(count)
         UnsafeMutableRawBufferPointer(rebasing: memory[count..<end]).initializeMemory(as: UInt8.self, repeating: 0)
+        if end - count >= JournalFormat.sizeStampBytes {
+            JournalFormat.putSizeStamp(fileSize, id, atEndOf: UnsafeMutableRawBufferPointer(rebasing: memory[..<end]))
+        }
         let content = UnsafeRawBufferPointer(rebasing: memory[JournalFormat.writeHeaderBytes..<count])
         let header = JournalFormat.WriteHeader(
             number: number, entriesBefore: entriesBefore, byteCount: count, checksum: JournalFormat.checksum(content))
@@ -52,11 +55,12 @@ final class JournalBuffer: @unchecked Sendable {
     }
 
     /// The file's first blocks, which both tell where the tail is: one may rot.
-    func fill(with tail: JournalFormat.Tail) -> UnsafeRawBufferPointer {
+    func fill(with tail: JournalFormat.Tail, fileSize: Int64) -> UnsafeRawBufferPointer {
         let blocks = UnsafeMutableRawBufferPointer(rebasing: memory[..<Int(JournalFormat.firstWrite)])
         blocks.initializeMemory(as: UInt8.self, repeating: 0)
         JournalFormat.put(tail, into: blocks)
         JournalFormat.put(tail, into: UnsafeMutableRawBufferPointer(rebasing: blocks[JournalFormat.blockBytes...]))
+        JournalFormat.putSizeStamp(fileSize, tail.id, atEndOf: blocks)
         return UnsafeRawBufferPointer(blocks)
     }
 

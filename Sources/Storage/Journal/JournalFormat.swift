@@ -50,6 +50,26 @@ enum JournalFormat {
             position: Int64(truncatingIfNeeded: bytes.get(UInt64.self, at: 40)))
     }
 
+    // MARK: - The file's size
+
+    /// The tail blocks, and each write with enough padding, end with the file's durable size. A shorter file has been truncated.
+    static let sizeStampBytes = 12
+
+    static func putSizeStamp(_ size: Int64, _ id: UUID128, atEndOf out: UnsafeMutableRawBufferPointer) {
+        out.put(size, at: out.count - sizeStampBytes)
+        out.put(checksum(ofSize: size, id), at: out.count - 4)
+    }
+
+    static func sizeStamp(in bytes: UnsafeRawBufferPointer, of id: UUID128) -> Int64? {
+        guard bytes.count == sizeStampBytes else { return nil }
+        let size = bytes.get(Int64.self, at: 0)
+        return bytes.get(UInt32.self, at: 8) == checksum(ofSize: size, id) ? size : nil
+    }
+
+    private static func checksum(ofSize size: Int64, _ id: UUID128) -> UInt32 {
+        withUnsafeBytes(of: (size.littleEndian, id.high.littleEndian, id.low.littleEndian)) { crc32c($0) }
+    }
+
     // MARK: - Writes
 
     struct WriteHeader: Equatable {

@@ -16,6 +16,8 @@ package struct JournalReader {
     private let end: Int64
     private var next: UInt64
     private var position: Int64
+    /// End of the last write read that has room for a size stamp.
+    private var lastStampEnd = JournalFormat.firstWrite
     private var memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 << 10, alignment: JournalFormat.blockBytes)
 
     /// - Returns: nil when the file does not tell whose it is.
@@ -47,6 +49,7 @@ package struct JournalReader {
         guard let (header, bytes) = try find() else { return false }
         next = header.number + 1
         position += Int64(JournalFormat.roundedUp(header.byteCount))
+        if JournalFormat.roundedUp(header.byteCount) - header.byteCount >= JournalFormat.sizeStampBytes { lastStampEnd = position }
         var at = JournalFormat.writeHeaderBytes
         var number = header.entriesBefore
         while at < bytes.count {
@@ -56,6 +59,17 @@ package struct JournalReader {
             number += 1
         }
         return true
+    }
+
+    /// Whether the file is shorter than it durably was. Call after the last write has been read.
+    package func isShortened() throws(DiskError) -> Bool {
+        if position > end { return true }
+        let count = JournalFormat.sizeStampBytes
+        for stampEnd in [JournalFormat.firstWrite, lastStampEnd] {
+            let bytes = try disk.readBytes(file, at: stampEnd - Int64(count), count: count)
+            if let size = bytes.withUnsafeBytes({ JournalFormat.sizeStamp(in: $0, of: id) }), size > end { return true }
+        }
+        return false
     }
 
     private mutating func find() throws(DiskError) -> (JournalFormat.WriteHeader, UnsafeRawBufferPointer)? {

@@ -1,0 +1,22 @@
+import Loops
+import SimulatedDisk
+import Testing
+import Vocabulary
+
+struct SavedTailRetentionTests {
+    @Test func `saved tails are deleted after seven days, or when the disk is full`() throws {
+        let harness = try BrokerHarness { $0.diskMinFreeBytes = 1000 }
+        let disk = harness.disks[0]
+        let names = [Int64(8), 6].map {
+            "orders-0.5.\(harness.now.timestamp.milliseconds - $0 * 86_400_000)-truncated"
+        }
+        harness.stop()
+        for name in names { disk.setBytes([1], of: name + "/00000000000000000005.log") }
+        try harness.restart()
+        harness.advance(milliseconds: 1000)
+        #expect(names.map(disk.exists) == [false, true])
+        disk.setCapacity(disk.usedBytes)
+        for _ in 0..<3 { harness.advance(milliseconds: 1000) }
+        #expect(!disk.exists(names[1]))
+    }
+}
