@@ -4,35 +4,59 @@ import Ports
 import Quorum
 import Vocabulary
 
-/// One broker's log directories while they are formatted: open, and locked against others.
+/// One broker's log directories while they are formatted. They are only read until `lock` is called.
 final class FormatStorage {
     private struct Directory {
         let path: String
-        let disk: PosixDisk
+        var disk: any Disk
         /// As found, or chosen.
         var identity: DirectoryIdentity?
         let isNew: Bool
     }
 
     let member: StorageFormat.Member
-    /// It has the files of a quorum, or of the single broker that it was.
+    /// It has the files of a quorum, or of the single broker that it was, or has run and lost them.
     let isFormatted: Bool
     private var directories: [Directory] = []
 
     init(_ member: StorageFormat.Member) throws(SettingsProblems) {
         self.member = member
+        let disks = member.settings.logDirs.map(PosixDisk.inspect)
+        if let refusal = disks.compactMap(DirectoryOwnership.kafkaRefusal).first {
+            throw SettingsProblems(problems: [SettingsProblem(place: member.file, message: refusal)])
+        }
         do {
-            for path in member.settings.logDirs {
-                let disk = try PosixDisk(path)
+            for (path, disk) in zip(member.settings.logDirs, disks) {
                 let identity = try LogDirectory.identity(of: disk)
                 directories.append(
                     Directory(path: path, disk: disk, identity: identity, isNew: identity == nil))
             }
-            isFormatted = try directories.first.map { try QuorumStorage.isFormatted($0.disk) } ?? false
+            isFormatted = try directories.first.map { first in
+                try QuorumStorage.isFormatted(first.disk) || !first.isNew && DirectoryOwnership.hasBeenUsed(first.disk)
+            } ?? false
         } catch {
-            let why = (error as? DiskError).map { $0.detail.isEmpty ? "\($0)" : $0.detail } ?? "\(error)"
-            throw SettingsProblems(problems: [SettingsProblem(place: member.file, message: why)])
+            throw Self.problems(error, member)
         }
+    }
+
+    /// Creates the directories and locks them against other processes.
+    func lock() throws(SettingsProblems) {
+        do {
+            for (index, directory) in directories.enumerated() {
+                let disk = try PosixDisk(directory.path)
+                guard try LogDirectory.identity(of: disk) == (directory.isNew ? nil : directory.identity) else {
+                    throw DiskError(.exists, "format", directory.path, detail: "another process has just formatted \(directory.path)")
+                }
+                directories[index].disk = disk
+            }
+        } catch {
+            throw Self.problems(error, member)
+        }
+    }
+
+    private static func problems(_ error: any Error, _ member: StorageFormat.Member) -> SettingsProblems {
+        let why = (error as? DiskError).map { $0.detail.isEmpty ? "\($0)" : $0.detail } ?? "\(error)"
+        return SettingsProblems(problems: [SettingsProblem(place: member.file, message: why)])
     }
 
     private var nodeID: BrokerID { BrokerID(member.settings.nodeID) }
@@ -58,13 +82,25 @@ final class FormatStorage {
         }
     }
 
+    /// One for each directory of another broker.
+    var ownerProblems: [SettingsProblem] {
+        directories.compactMap { directory in
+            guard let owner = directory.identity?.nodeID, owner != nodeID else { return nil }
+            return SettingsProblem(
+                place: member.file,
+                message: "\(directory.path) belongs to broker \(owner), not to \(nodeID). Mount this broker's own volume, or an empty one")
+        }
+    }
+
     /// What forbids it, once all have their identity.
-    func problems(_ own: QuorumVoter?) -> [SettingsProblem] {
+    /// - Parameter mayRejoin: the cluster may exist already, so that only the first directory needs to be empty.
+    func problems(_ own: QuorumVoter?, mayRejoin: Bool) -> [SettingsProblem] {
         directories.enumerated().compactMap { index, directory -> String? in
+            if index > 0, directory.disk.exists("__cluster_metadata-0") {
+                return "\(directory.path) holds the metadata log. Name it first in log.dirs"
+            }
+            if index > 0, !directory.isNew, mayRejoin { return nil }
             if let identity = directory.identity {
-                if identity.nodeID != nodeID {
-                    return "\(directory.path) belongs to broker \(identity.nodeID), not to \(nodeID)"
-                }
                 if index == 0, let own, own.directory != identity.directoryID {
                     return
                         "\(directory.path) has the directory.id \(identity.directoryID), but --initial-voters says "
@@ -93,7 +129,7 @@ final class FormatStorage {
 
     func writeIdentities() throws(SettingsProblems) {
         try write { directory in
-            if let identity = directory.identity {
+            if directory.isNew, let identity = directory.identity {
                 _ = try LogDirectory.open(directory.disk, identity: identity)
             }
         }

@@ -1,3 +1,4 @@
+import Broker
 import CLinux
 import Glibc
 package import Logging
@@ -30,6 +31,7 @@ package final class Node: Sendable {
     package init(_ settings: BrokerSettings, logger: Logger, mayMove: Bool = false) throws(SettingsProblems) {
         let started = SystemClock.instant()
         let budget = DescriptorBudget(connectionsMax: settings.connectionsMax, disks: settings.logDirs.count)
+        try Self.checkDirectories(settings)
         let disks = try Self.openDisks(settings.logDirs, budget, logger)
         let journals = try Self.openJournalDisks(settings, disks, budget)
         var all = disks
@@ -62,16 +64,7 @@ package final class Node: Sendable {
         syncNumbers.metrics.withLock { $0 = broker.metrics }
         let state = NodeState(started: started)
         httpListener = open.http
-        http = open.ofHTTP.map { listener in
-            HTTPServer(listener) { request, answer in
-                if request.isPost { return Console.wish(request, broker, reactor, answer) }
-                switch request.path {
-                case "/metrics": answer(Console.metrics(broker, reactor, limits, state))
-                case "/health": answer(Console.health(broker, state))
-                default: answer(nil)
-                }
-            }
-        }
+        http = open.ofHTTP.map { HTTPServer($0, respond: Console.routes(broker, reactor, limits, state)) }
         self.settings = settings
         self.broker = broker
         listeners = open.clients
@@ -181,6 +174,16 @@ package final class Node: Sendable {
     }
 
     // MARK: - The parts
+
+    /// Before any directory is created or gets a lock file.
+    static func checkDirectories(_ settings: BrokerSettings) throws(SettingsProblems) {
+        do throws(StartError) {
+            try DirectoryCheck.run(
+                config: settings.broker, disks: settings.logDirs.map(PosixDisk.inspect), journals: settings.journalDirs.map(PosixDisk.inspect))
+        } catch {
+            throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
+        }
+    }
 
     /// One that another broker uses, or the first, ends the start; another that fails is left out, as one
     /// that fails later.

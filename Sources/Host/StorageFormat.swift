@@ -49,10 +49,15 @@ package struct StorageFormat {
         let fresh = storages.filter { !$0.isFormatted }
         try refuse(problems(kept: kept, fresh: fresh))
         let leftAlone = kept.map(\.leftAloneLine)
-        if fresh.isEmpty { return leftAlone }
+        if fresh.isEmpty {
+            try checkFormatted(kept)
+            return leftAlone
+        }
         let clusterID = try commonClusterID(storages) ?? UUID128(using: &generator).description
         for storage in fresh { storage.choose(clusterID, own(storage), using: &generator) }
-        try refuse(fresh.flatMap { $0.problems(own($0)) })
+        try refuse(storages.flatMap(\.ownerProblems))
+        try refuse(fresh.flatMap { $0.problems(own($0), mayRejoin: voters != .members && !$0.member.settings.broker.quorum.isAlone) })
+        for storage in storages { try storage.lock() }
         let set: [QuorumVoter] =
             switch voters {
             case .members: fresh.compactMap(\.voter)
@@ -64,6 +69,19 @@ package struct StorageFormat {
             try storage.writeVoters(storage.member.settings.broker.quorum.mayVote ? set : [])
         }
         return leftAlone + fresh.flatMap(\.formattedLines) + [Self.line(of: set, clusterID)]
+    }
+
+    /// Refuses directories that are in use, or that the start after `--ignore-formatted` should not touch.
+    private func checkFormatted(_ storages: [FormatStorage]) throws(SettingsProblems) {
+        try refuse(storages.flatMap(\.ownerProblems))
+        for storage in storages {
+            do { _ = try commonClusterID([storage]) } catch {
+                // The start script of a single broker may draw a new cluster id each time.
+                if storages.count == 1, storage.member.settings.broker.quorum.isAlone { return }
+                throw error
+            }
+        }
+        for storage in storages { try storage.lock() }
     }
 
     /// The voter that a member was said to be.

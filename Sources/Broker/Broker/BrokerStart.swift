@@ -26,16 +26,13 @@ package struct BrokerStart: Sendable {
     ///   - journals: where their journals lie, one for each; empty: in the directories themselves.
     ///   - random: where the journals' ids come from, which no client may guess: else it could write what passes for a journal's entry.
     ///   - seed: of this start only; chance for all else.
-    /// - Throws: when a directory belongs to another broker or cluster, the first cannot be used, or has no metadata log though this
-    ///   broker has lived, or was never formatted and this broker is not a whole cluster by itself.
+    /// - Throws: when `DirectoryCheck` refuses a directory, or the first cannot be used.
     package init(
         config: BrokerConfig, disks: [any Disk], journals: [any Disk] = [], random: inout some RandomNumberGenerator, seed: UInt64
     ) throws(StartError) {
         var chance = SeededGenerator(seed: seed)
-        let isAlone = config.quorum.isAlone
-        if let first = disks.first, !isAlone { try Self.checkFormatted(first) }
-        if isAlone { try Self.checkMetadataPlace(disks) }
-        let (clusterID, opened) = try Self.openDirectories(disks, journals.isEmpty ? disks : journals, config, &random)
+        let clusterID = try DirectoryCheck.run(config: config, disks: disks, journals: journals) ?? UUID128(using: &random).description
+        let opened = try Self.openDirectories(disks, journals.isEmpty ? disks : journals, config, clusterID, &random)
         guard let first = opened.first, let directory = first.directory else {
             throw StartError(
                 "The first log directory, \(disks.first?.name ?? "none"), cannot be used, and it holds the metadata log: "
@@ -72,30 +69,9 @@ package struct BrokerStart: Sendable {
 
     // MARK: - Directories
 
-    /// A voter of a larger quorum has a past that others count on, or none: which of the two the operator must have said.
-    private static func checkFormatted(_ disk: any Disk) throws(StartError) {
-        do {
-            if try LogDirectory.identity(of: disk) != nil, try QuorumStorage.isFormatted(disk) { return }
-        } catch {
-            throw StartError("\(disk.name) cannot be read: \(error)")
-        }
-        throw StartError(
-            "\(disk.name) is not formatted. A broker that belongs to a quorum with others must be told whether its storage is new: "
-                + "format it with 'needletail format'. If it was formatted before, its contents are lost, or log.dirs is wrong.")
-    }
-
     private static func openDirectories(
-        _ disks: [any Disk], _ journals: [any Disk], _ config: BrokerConfig, _ random: inout some RandomNumberGenerator
-    ) throws(StartError) -> (clusterID: String, [OpenedDirectory]) {
-        var found: String?
-        for disk in disks {
-            do throws(LogDirectoryError) {
-                if let identity = try LogDirectory.identity(of: disk) { found = found ?? identity.clusterID }
-            } catch {
-                if let error = fatal(error) { throw error }
-            }
-        }
-        let clusterID = config.properties["cluster.id"] ?? found ?? UUID128(using: &random).description
+        _ disks: [any Disk], _ journals: [any Disk], _ config: BrokerConfig, _ clusterID: String, _ random: inout some RandomNumberGenerator
+    ) throws(StartError) -> [OpenedDirectory] {
         var opened: [OpenedDirectory] = []
         let settings = config.journalBytesMax > 0 ? Journal.Settings(bytesMax: config.journalBytesMax) : nil
         for (disk, place) in zip(disks, journals) {
@@ -103,7 +79,8 @@ package struct BrokerStart: Sendable {
                 clusterID: clusterID, nodeID: config.nodeID, directoryID: UUID128(using: &random))
             do throws(LogDirectoryError) {
                 let directory = try LogDirectory.open(disk, identity: identity)
-                let journal = try directory.beginJournal(on: place, id: UUID128(using: &random), settings: settings)
+                let journal = try directory.beginJournal(
+                    on: place, id: UUID128(using: &random), settings: settings, repairs: !config.quorum.isAlone)
                 opened.append(
                     OpenedDirectory(
                         disk: BrokerDisk(disk: disk, directoryID: directory.identity.directoryID, journal: journal),
@@ -115,24 +92,12 @@ package struct BrokerStart: Sendable {
                 opened.append(OpenedDirectory(disk: broken, directory: nil, failure: describe(error)))
             }
         }
-        try checkDistinct(opened)
-        return (clusterID, opened)
-    }
-
-    private static func checkDistinct(_ opened: [OpenedDirectory]) throws(StartError) {
-        var seen: [UUID128: String] = [:]
-        for directory in opened where directory.directory != nil {
-            if let twin = seen.updateValue(directory.disk.disk.name, forKey: directory.disk.directoryID) {
-                throw StartError(
-                    "\(directory.disk.disk.name) and \(twin) have the same directory.id in meta.properties: "
-                        + "one is a copy of the other.")
-            }
-        }
+        return opened
     }
 
     /// A disk that fails is left out; a directory that is someone else's must not be touched.
     private static func fatal(_ error: LogDirectoryError) -> StartError? {
-        if case .disk = error { return nil }
+        if case .disk(let error) = error, error.reason != .tooManyOpenFiles { return nil }
         return StartError(describe(error))
     }
 
@@ -141,10 +106,7 @@ package struct BrokerStart: Sendable {
         case .disk(let error) where error.reason == .noSpace:
             "\(error). After a crash a start completes the logs' files, and there is no room for that: free some space and start again. Nothing is lost."
         case .disk(let error): "\(error)"
-        case .mismatch(let directory, let property, let expected, let found):
-            "\(directory)/meta.properties says \(property)=\(found), this broker has \(expected): "
-                + "the directory belongs to another broker or cluster."
-        case .damaged, .journalMissing: "\(error)"
+        case .mismatch, .damaged, .journalMissing: "\(error)"
         }
     }
 }
