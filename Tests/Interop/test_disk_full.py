@@ -88,8 +88,14 @@ def test_refused_before_the_file_system_is_full(filled):
     assert count > 50, "most of the disk was used"
     assert free > 2 * MIB, f"only {free} bytes were left"
     assert error in (56, 44), f"KAFKA_STORAGE_ERROR or POLICY_VIOLATION, not {error}"
-    eventually(lambda: [line for line in broker.log().splitlines() if str(disk) in line and "free" in line.lower()],
-               what="the log says which directory is full")
+
+    def is_logged():
+        # Writes are refused on an estimate, which can be early; the warning follows the measured free space.
+        with Connection(broker.address) as link:
+            fill(link, "fills")
+        return [line for line in broker.log().splitlines() if str(disk) in line and "free" in line.lower()]
+
+    eventually(is_logged, what="the log says which directory is full")
     broker.check_alive()
 
 
