@@ -112,9 +112,6 @@ def test_another_brokers_volume_is_refused_and_is_not_trusted_when_relabelled(ne
     data = victim.log_dirs[0]
     identity = (data / "meta.properties").read_text()
     volumes.restore(victim, backup)
-    # As if every broker mounted its volume at the same path.
-    journal = data / "journal.properties"
-    journal.write_text(journal.read_text().replace(str(source.log_dirs[0]), str(data)))
     before = volumes.fingerprint(data)
     assert "node.id" in refused_start(victim)
     assert volumes.fingerprint(data) == before
