@@ -30,7 +30,11 @@ package struct FeatureRange: Hashable, Sendable {
     }
 
     /// What this program can work at (KIP-584, KIP-1022). A new cluster begins with the highest levels.
-    package static let served = [FeatureRange(name: groupVersion, min: 0, max: 1), FeatureRange(name: transactionVersion, min: 0, max: 2)]
+    package static let served = [
+        FeatureRange(name: groupVersion, min: 0, max: 1),
+        FeatureRange(name: MetadataVersion.feature, min: MetadataVersion.initial.rawValue, max: MetadataVersion.latest.rawValue),
+        FeatureRange(name: transactionVersion, min: 0, max: 2),
+    ]
     /// 1: there are groups whose partitions the broker shares out.
     package static let groupVersion = "group.version"
     /// 2: each transaction has an epoch of its own, and clients leave adding partitions to the brokers (KIP-890).

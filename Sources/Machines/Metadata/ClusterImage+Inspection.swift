@@ -15,6 +15,8 @@ extension ClusterImage {
         hasher.combine(features)
         hasher.combine(nextProducerID)
         hasher.combine(nextBrokerEpoch)
+        hasher.combine(history)
+        hasher.combine(storageEpochs)
         return hasher.finalize()
     }
 }

@@ -9,6 +9,8 @@ extension ClusterImage {
         for (name, level) in features.sorted(by: { $0.key < $1.key }) {
             records.append(.featureSet(name: name, level: level))
         }
+        if let history { records.append(.historyStarted(history)) }
+        records += storageEpochs.sorted { $0.key < $1.key }.map { .storageEpochSet(directory: $0.key, epoch: $0.value) }
         records += brokersByID.map { .brokerRegistered($0) }
         for broker in brokersByID where !broker.fullDirectories.isEmpty || !broker.strainedDirectories.isEmpty {
             records.append(

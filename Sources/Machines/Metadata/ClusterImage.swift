@@ -34,6 +34,10 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var features: TreeDictionary<String, Int16> = [:]
     package private(set) var nextProducerID: Int64 = 0
     package private(set) var nextBrokerEpoch: Int64 = 1
+    /// Nil below `MetadataVersion.verifiedStorage`.
+    package private(set) var history: ClusterHistory?
+    /// The broker epoch last written into each log directory, by directory id.
+    package private(set) var storageEpochs: [UUID128: Int64] = [:]
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
 
@@ -106,6 +110,8 @@ package struct ClusterImage: Sendable, Equatable {
         case .brokerEpochsIssued(let next): nextBrokerEpoch = max(nextBrokerEpoch, next)
         case .topicCreated(let id, let name, let created): addTopic(id, name, created)
         case .topicDeleted(let id): removeTopic(id)
+        case .historyStarted(let started): history = started
+        case .storageEpochSet(let directory, let epoch): storageEpochs[directory] = epoch
         case .partitionCreated(let key, let state): addPartition(key, state)
         case .partitionChanged(let key, let change): changePartition(key, change)
         case .configSet(let resource, let name, let value): configs[resource, default: [:]][name] = value

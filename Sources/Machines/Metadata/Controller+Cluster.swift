@@ -10,9 +10,7 @@ extension Controller {
             throw MetadataError(.invalidRequest, "The cluster is formatted already, with cluster ID \(id).")
         }
         if clusterID.isEmpty { throw MetadataError(.invalidRequest, "The cluster ID must not be empty.") }
-        let levels = features.sorted { $0.name < $1.name }.map { feature in
-            MetadataRecord.featureSet(name: feature.name, level: feature.level)
-        }
+        let levels = features.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
         // Of all brokers from now on, whatever their configuration files say: see `checkInSyncMin`.
         let inSyncMin = MetadataRecord.configSet(
             .brokerDefault, name: "min.insync.replicas", value: configs.text("min.insync.replicas") ?? "1")
@@ -63,15 +61,27 @@ extension Controller {
         }
         if name.isEmpty { throw refuse("A feature's name must not be empty.") }
         if level < 0 { throw refuse("A level cannot be negative.") }
-        if image.features[name] ?? 0 == level { return MetadataDecision(reply: .done) }
+        let isMetadata = name == MetadataVersion.feature
+        let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
+        if current == level { return MetadataDecision(reply: .done) }
+        if isMetadata, level < current { throw refuse("A finalized metadata.version cannot be downgraded.") }
         for broker in image.brokersByID where level > 0 {
             guard let range = broker.features.first(where: { $0.name == name }) else {
-                throw refuse("Broker \(broker.id) does not support this feature.")
+                let remedy = isMetadata ? " Upgrade it, or unregister it if it is permanently gone." : ""
+                throw refuse("Broker \(broker.id) does not support this feature.\(remedy)")
             }
             if level < range.min || level > range.max {
                 throw refuse("Broker \(broker.id) only supports versions \(range.min)-\(range.max)")
             }
         }
-        return MetadataDecision(records: [.featureSet(name: name, level: level)], reply: .done)
+        return MetadataDecision(records: records(setting: name, to: level), reply: .done)
+    }
+
+    private func records(setting name: String, to level: Int16) -> [MetadataRecord] {
+        let record = MetadataRecord.featureSet(name: name, level: level)
+        guard name == MetadataVersion.feature, image.history == nil else { return [record] }
+        if level == MetadataVersion.initial.rawValue { return [] }
+        var chance = self.chance
+        return [record, .historyStarted(ClusterHistory(id: UUID128(using: &chance), recoveries: 0))]
     }
 }

@@ -66,16 +66,19 @@ extension Controller {
             mutating get {
                 if let rules = known[id] { return rules }
                 let brokers = image.brokers
-                let values = image.config(.topic(image.topics[id]?.name ?? ""))
+                let name = image.topics[id]?.name ?? ""
+                let values = image.config(.topic(name))
+                let mayBeUnclean = TopicName.inheritsUncleanElection(name) || values["unclean.leader.election.enable"] != nil
                 let settings = defaults.overridden(by: values)
                 let rules = ElectionRules(
                     isLive: { brokers[$0]?.holdsReplicas(in: $1) == true },
                     isWell: { brokers[$0]?.holdsReplicas(in: $1) == true && brokers[$0]?.isStrained($1) == false },
                     canStay: { brokers[$0].map { !$0.isFenced } == true && brokers[$0]?.has($1) == true },
                     inSyncMin: Int(settings.minInSyncReplicas),
-                    allowsUnclean: settings.allowsUncleanElection,
+                    allowsUnclean: settings.allowsUncleanElection && mayBeUnclean,
                     // What syncs before it acknowledges has all that it vouched for.
-                    restartedUnclean: settings.writeCaching ? restartedUnclean : nil)
+                    restartedUnclean: settings.writeCaching ? restartedUnclean : nil,
+                    cachesWrites: settings.writeCaching, version: image.metadataVersion)
                 known[id] = rules
                 return rules
             }

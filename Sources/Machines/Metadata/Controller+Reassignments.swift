@@ -104,6 +104,7 @@ extension Controller {
         var next = state
         if unclean {
             (electionRules.allowsUnclean, electionRules.allowsEmptied) = (true, true)
+            electionRules.winner = winner(of: key, state, electionRules)
             next = state.settled(isr: state.isr, electionRules)
             guard next.leader != .none else {
                 throw MetadataError(.eligibleLeadersNotAvailable, "No eligible leaders are available for the partition.")

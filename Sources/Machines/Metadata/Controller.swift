@@ -19,6 +19,7 @@ package struct Controller: Sendable {
     private var pending: [(offset: Offset, records: [MetadataRecord])] = []
     /// Where new ids and placements come from. Moves on with each topic created, so that no two draw the same id.
     var chance: SeededGenerator
+    var evidence = ElectionEvidence()
     /// The broker whose configuration file gives defaults, this one.
     let broker: BrokerID
     let staticProperties: [String: String]
@@ -48,6 +49,7 @@ package struct Controller: Sendable {
         image.replay(records, at: offset)
         pending.append((offset, records))
         for case .topicCreated in records { _ = chance.next() }
+        for record in records { evidence.prune(after: record) }
     }
 
     /// Applies a record that has an offset of its own.
@@ -70,6 +72,7 @@ package struct Controller: Sendable {
     package mutating func resign() {
         pending.removeAll()
         image = committed
+        evidence = ElectionEvidence()
     }
 
     // MARK: Deciding
@@ -110,6 +113,8 @@ package struct Controller: Sendable {
             case .reassignPartitions(let moves, let allowsFactorChange):
                 reassignPartitions(moves, allowsFactorChange: allowsFactorChange)
             case .electLeaders(let partitions, let unclean): electLeaders(partitions, unclean: unclean)
+            case .reportLogs(let id, let epoch, let reports): try reportLogs(id, epoch, reports)
+            case .recordStorageEpoch(let id, let epoch, let directories): try recordStorageEpoch(id, epoch, directories)
             }
         if decision.isAtomic, decision.records.count > Self.recordsPerBatchMax {
             throw MetadataError(.policyViolation, "Unable to perform excessively large batch operation.")

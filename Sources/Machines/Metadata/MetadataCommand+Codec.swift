@@ -36,7 +36,11 @@ extension MetadataCommand {
             out.put(id)
             out.put(epoch)
         case .unregisterBroker(let id): out.put(id)
-        case .failDirectories(let id, let epoch, let directories):
+        case .reportLogs(let id, let epoch, let reports):
+            out.put(id)
+            out.put(epoch)
+            out.put(reports) { $1.encode(to: &$0) }
+        case .failDirectories(let id, let epoch, let directories), .recordStorageEpoch(let id, let epoch, let directories):
             out.put(id)
             out.put(epoch)
             out.put(directories)
@@ -96,6 +100,8 @@ extension MetadataCommand {
         case electLeaders = 19
         case strainDirectories = 20
         case updateFeatures = 21
+        case reportLogs = 22
+        case recordStorageEpoch = 23
     }
 
     private var type: CommandType {
@@ -120,6 +126,8 @@ extension MetadataCommand {
         case .electLeaders: .electLeaders
         case .strainDirectories: .strainDirectories
         case .updateFeatures: .updateFeatures
+        case .reportLogs: .reportLogs
+        case .recordStorageEpoch: .recordStorageEpoch
         }
     }
 
@@ -156,6 +164,11 @@ extension MetadataCommand {
         case .startBrokerShutdown:
             .startBrokerShutdown(try input.broker(), epoch: try input.integer(Int64.self))
         case .unregisterBroker: .unregisterBroker(try input.broker())
+        case .reportLogs:
+            .reportLogs(
+                try input.broker(), epoch: try input.integer(Int64.self), try input.array(itemBytesMin: 42, LogReport.init(from:)))
+        case .recordStorageEpoch:
+            .recordStorageEpoch(try input.broker(), epoch: try input.integer(Int64.self), directories: try input.uuids())
         case .failDirectories:
             .failDirectories(
                 try input.broker(), epoch: try input.integer(Int64.self), directories: try input.uuids())

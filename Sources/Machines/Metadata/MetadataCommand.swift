@@ -34,6 +34,12 @@ package enum MetadataCommand: Sendable {
     case reassignPartitions([Reassignment], allowsFactorChange: Bool)
     /// Preferred leaders are to lead, or any where nobody does (KIP-460). Nil: of all partitions.
     case electLeaders([PartitionName]?, unclean: Bool)
+
+    // From `MetadataVersion.verifiedStorage` on.
+
+    /// The logs of leaderless partitions, and of those whose leader lacks committed records.
+    case reportLogs(BrokerID, epoch: Int64, [LogReport])
+    case recordStorageEpoch(BrokerID, epoch: Int64, directories: [UUID128])
 }
 
 package struct FeatureUpdate: Sendable {

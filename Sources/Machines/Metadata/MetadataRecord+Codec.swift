@@ -37,6 +37,10 @@ extension MetadataRecord {
             out.put(name)
             out.put(created.milliseconds)
         case .topicDeleted(let id): out.put(id)
+        case .historyStarted(let history): history.encode(to: &out)
+        case .storageEpochSet(let directory, let epoch):
+            out.put(directory)
+            out.put(epoch)
         case .partitionCreated(let key, let state):
             key.encode(to: &out)
             state.encode(to: &out)
@@ -85,6 +89,8 @@ extension MetadataRecord {
         case configRemoved = 15
         case producerIDsAllocated = 16
         case brokerDirectoriesStrained = 17
+        case historyStarted = 18
+        case storageEpochSet = 19
     }
 
     private var type: RecordType {
@@ -106,6 +112,8 @@ extension MetadataRecord {
         case .configRemoved: .configRemoved
         case .producerIDsAllocated: .producerIDsAllocated
         case .brokerDirectoriesStrained: .brokerDirectoriesStrained
+        case .historyStarted: .historyStarted
+        case .storageEpochSet: .storageEpochSet
         }
     }
 
@@ -134,6 +142,8 @@ extension MetadataRecord {
                 try input.uuid(), name: try input.string(),
                 at: Timestamp(milliseconds: try input.integer(Int64.self)))
         case .topicDeleted: .topicDeleted(try input.uuid())
+        case .historyStarted: .historyStarted(try ClusterHistory(from: &input))
+        case .storageEpochSet: .storageEpochSet(directory: try input.uuid(), epoch: try input.integer(Int64.self))
         case .partitionCreated:
             .partitionCreated(try TopicIDPartition(from: &input), try PartitionState(from: &input))
         case .partitionChanged:

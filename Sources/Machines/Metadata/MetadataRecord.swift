@@ -28,4 +28,10 @@ package enum MetadataRecord: Hashable, Sendable {
     case configRemoved(ConfigResource, name: String)
     /// All ids below `next` are taken.
     case producerIDsAllocated(to: BrokerID, epoch: Int64, next: Int64)
+
+    // From `MetadataVersion.verifiedStorage` on.
+
+    case historyStarted(ClusterHistory)
+    /// The log directory holds this broker epoch or a later one, unless it was wiped or restored.
+    case storageEpochSet(directory: UUID128, epoch: Int64)
 }

@@ -16,6 +16,11 @@ struct ElectionRules {
     var allowsEmptied = false
     /// A broker that came back without having stopped in order: what it held may be short (KIP-966).
     var restartedUnclean: BrokerID?
+    /// `write.caching`.
+    var cachesWrites = false
+    var version = MetadataVersion.initial
+    /// The result of comparing the replicas' logs.
+    var winner: EvidenceElection.Winner?
 }
 
 extension PartitionState {
@@ -27,6 +32,8 @@ extension PartitionState {
     /// 3. the first eligible leader that works: nothing was committed without it
     /// 4. when no replica is known to be whole, the last leader: nobody can hold more than it did
     /// 5. where the topic allows it, any replica that works; one that has lost everything only if all have, or an operator says so
+    ///
+    /// From `MetadataVersion.verifiedStorage` on, `EvidenceElection` replaces steps 3 to 5 where there are logs to compare.
     ///
     /// Else nobody, until one of them returns. Brokers that leave an ISR smaller than `inSyncMin` stay eligible.
     func settled(isr target: [BrokerID], _ rules: ElectionRules) -> PartitionState {
@@ -61,6 +68,11 @@ extension PartitionState {
             // It goes on.
         } else if let next = new.isr.first(where: { rules.isWell($0, place($0)) }) ?? new.isr.first(where: isLive) {
             elect(next, unclean: false)
+        } else if let winner = rules.winner {
+            elect(winner.broker, unclean: winner.isUnclean)
+        } else if needsEvidence(rules), replicas.contains(where: isLive) {
+            new.leader = .none
+            new.lastKnownLeader = before
         } else if let next = eligible.first(where: isLive) {
             elect(next, unclean: false)
         } else if new.isr.isEmpty, eligible.isEmpty, before != .none, isLive(before) {
@@ -78,9 +90,18 @@ extension PartitionState {
         if new.leader != .none { new.lastKnownLeader = .none }
         if isElected || new.leader != leader { new.leaderEpoch = LeaderEpoch(leaderEpoch.value + 1) }
 
-        let isEnough = new.isr.count >= min(rules.inSyncMin, replicas.count)
+        if isUnclean, replicas.count > 1, rules.version >= .verifiedStorage { new.uncleanEpoch = new.leaderEpoch }
+        if let limit = inSyncLimit.map({ max($0, Int32(new.isr.count)) }) { new.inSyncLimit = limit < replicas.count ? limit : nil }
+        let isEnough = new.isr.count >= new.requiredInSync(rules.inSyncMin)
         new.eligibleLeaders = isEnough || isUnclean ? [] : leftover(new.isr, rules)
+        if let winner = rules.winner { new.eligibleLeaders.removeAll(where: winner.incomplete.contains) }
         return new
+    }
+
+    /// An operator's unclean election does not wait for reports.
+    private func needsEvidence(_ rules: ElectionRules) -> Bool {
+        if Canary.electsWithoutEvidence.isChosen || Canary.electsAnyone.isChosen { return false }
+        return rules.version >= .verifiedStorage && replicas.count > 1 && !rules.allowsEmptied
     }
 
     /// The first that works and has lost everything, if there is nobody to wait for.

@@ -45,6 +45,11 @@ package struct PartitionState: Hashable, Sendable {
     package var recovery: LeaderRecovery = .recovered
     package var adding: [BrokerID] = []
     package var removing: [BrokerID] = []
+    /// The leader epoch of the last unclean election. Logs that end before it may have to truncate committed records.
+    package var uncleanEpoch: LeaderEpoch?
+    /// Caps `min.insync.replicas` while replicas are first filled, after a recovery or when an internal topic grows.
+    /// It rises with the ISR and never falls.
+    package var inSyncLimit: Int32?
 
     package init(replicas: [BrokerID], directories: [UUID128], isr: [BrokerID], leader: BrokerID) {
         invariant(
@@ -61,6 +66,11 @@ package struct PartitionState: Hashable, Sendable {
         replicas.firstIndex(of: broker).map { directories[$0] }
     }
 
+    /// How many in-sync replicas a commit needs, given `min.insync.replicas`.
+    package func requiredInSync(_ configured: Int) -> Int {
+        min(configured, replicas.count, inSyncLimit.map(Int.init) ?? .max)
+    }
+
     package mutating func apply(_ change: PartitionChange) {
         partitionEpoch = change.partitionEpoch
         if let value = change.leaderEpoch { leaderEpoch = value }
@@ -73,6 +83,8 @@ package struct PartitionState: Hashable, Sendable {
         if let value = change.directories { directories = value }
         if let value = change.adding { adding = value }
         if let value = change.removing { removing = value }
+        if let value = change.uncleanEpoch { uncleanEpoch = value }
+        if let value = change.inSyncLimit { inSyncLimit = value == 0 ? nil : value }
         invariant(
             replicas.count == directories.count,
             "\(replicas.count) replicas, \(directories.count) directories")
@@ -93,6 +105,9 @@ package struct PartitionChange: Hashable, Sendable {
     package var directories: [UUID128]?
     package var adding: [BrokerID]?
     package var removing: [BrokerID]?
+    package var uncleanEpoch: LeaderEpoch?
+    /// 0 removes the limit.
+    package var inSyncLimit: Int32?
 
     package init(partitionEpoch: Int32) { self.partitionEpoch = partitionEpoch }
 
@@ -111,6 +126,8 @@ package struct PartitionChange: Hashable, Sendable {
         if new.directories != old.directories { directories = new.directories }
         if new.adding != old.adding { adding = new.adding }
         if new.removing != old.removing { removing = new.removing }
+        if new.uncleanEpoch != old.uncleanEpoch { uncleanEpoch = new.uncleanEpoch }
+        if new.inSyncLimit != old.inSyncLimit { inSyncLimit = new.inSyncLimit ?? 0 }
         if self == PartitionChange(partitionEpoch: old.partitionEpoch) { return nil }
         partitionEpoch = old.partitionEpoch + 1
     }

@@ -78,6 +78,10 @@ extension BrokerRegistration {
 }
 
 extension PartitionState {
+    /// Set in the recovery byte when the fields of `MetadataVersion.verifiedStorage` follow. The state is also part of
+    /// responses, so it cannot rely on a record's version.
+    private static let extendedFlag: UInt8 = 0x80
+
     func encode(to out: inout FieldWriter) {
         out.put(replicas)
         out.put(directories)
@@ -87,9 +91,13 @@ extension PartitionState {
         out.put(lastKnownLeader)
         out.put(leaderEpoch.value)
         out.put(partitionEpoch)
-        out.put(recovery.rawValue)
+        let isExtended = uncleanEpoch != nil || inSyncLimit != nil
+        out.put(recovery.rawValue | (isExtended ? Self.extendedFlag : 0))
         out.put(adding)
         out.put(removing)
+        guard isExtended else { return }
+        out.put(uncleanEpoch) { $0.put($1.value) }
+        out.put(inSyncLimit) { $0.put($1) }
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
@@ -105,9 +113,16 @@ extension PartitionState {
         lastKnownLeader = try input.broker()
         leaderEpoch = LeaderEpoch(try input.integer(Int32.self))
         partitionEpoch = try input.integer(Int32.self)
-        recovery = try LeaderRecovery(from: &input)
+        let flags = try input.byte()
+        guard let recovery = LeaderRecovery(rawValue: flags & ~Self.extendedFlag) else {
+            throw .malformed(at: input.at - 1, "\(flags) is no recovery state")
+        }
+        self.recovery = recovery
         adding = try input.brokers()
         removing = try input.brokers()
+        guard flags & Self.extendedFlag != 0 else { return }
+        uncleanEpoch = try input.optional { input throws(FieldError) in LeaderEpoch(try input.integer(Int32.self)) }
+        inSyncLimit = try input.optional { input throws(FieldError) in try input.integer(Int32.self) }
     }
 }
 
@@ -124,6 +139,7 @@ extension PartitionChange {
         let present = [
             leaderEpoch != nil, leader != nil, isr != nil, eligibleLeaders != nil, lastKnownLeader != nil,
             recovery != nil, replicas != nil, directories != nil, adding != nil, removing != nil,
+            uncleanEpoch != nil, inSyncLimit != nil,
         ]
         var mask: UInt64 = 0
         for (bit, isPresent) in present.enumerated() where isPresent { mask |= 1 << UInt64(bit) }
@@ -138,12 +154,14 @@ extension PartitionChange {
         if let directories { out.put(directories) }
         if let adding { out.put(adding) }
         if let removing { out.put(removing) }
+        if let uncleanEpoch { out.put(uncleanEpoch.value) }
+        if let inSyncLimit { out.put(inSyncLimit) }
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
         self.init(partitionEpoch: try input.integer(Int32.self))
         let mask = try input.varint()
-        guard mask < 1 << 10 else { throw input.malformed("unknown fields \(mask)") }
+        guard mask < 1 << 12 else { throw input.malformed("unknown fields \(mask)") }
         if mask & 1 != 0 { leaderEpoch = LeaderEpoch(try input.integer(Int32.self)) }
         if mask & 2 != 0 { leader = try input.broker() }
         if mask & 4 != 0 { isr = try input.brokers() }
@@ -154,5 +172,7 @@ extension PartitionChange {
         if mask & 128 != 0 { directories = try input.uuids() }
         if mask & 256 != 0 { adding = try input.brokers() }
         if mask & 512 != 0 { removing = try input.brokers() }
+        if mask & 1024 != 0 { uncleanEpoch = LeaderEpoch(try input.integer(Int32.self)) }
+        if mask & 2048 != 0 { inSyncLimit = try input.integer(Int32.self) }
     }
 }

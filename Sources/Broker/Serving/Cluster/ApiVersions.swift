@@ -35,7 +35,7 @@ extension DataLoop {
             return feature
         }
         response.finalizedFeaturesEpoch = topology.image.lastOffset.value
-        response.finalizedFeatures = topology.image.features.sorted { $0.key < $1.key }.map { name, level in
+        response.finalizedFeatures = topology.image.finalizedFeatures.map { name, level in
             var feature = ApiVersionsResponse.FinalizedFeatureKey()
             (feature.name, feature.minVersionLevel, feature.maxVersionLevel) = (name, level, level)
             return feature

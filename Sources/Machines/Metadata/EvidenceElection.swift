@@ -1,0 +1,118 @@
+import HashTreeCollections
+import Vocabulary
+
+/// Chooses the leader of a partition whose ISR has no live member, by comparing the replicas' logs.
+///
+/// A candidate is a member of the ISR or ELR: it had every committed record when its broker stopped. At most one
+/// replica is assumed to have lost records unnoticed since, so the better of two candidates is complete.
+struct EvidenceElection {
+    typealias Entry = ElectionEvidence.Entry
+
+    struct Winner {
+        let broker: BrokerID
+        /// Committed records may be lost, and followers may truncate them.
+        let isUnclean: Bool
+        /// Replicas that provably lack committed records.
+        let incomplete: [BrokerID]
+    }
+
+    private let state: PartitionState
+    private let rules: ElectionRules
+    private let reports: [Entry]
+    /// The reports of replicas that could lead, those on healthy disks first.
+    private let electable: [Entry]
+    /// The replicas that have not reported, and those among them whose brokers are registered.
+    private let silent: [BrokerID]
+    private let expected: [BrokerID]
+
+    init(_ state: PartitionState, _ reports: [Entry], _ rules: ElectionRules, in image: ClusterImage) {
+        self.state = state
+        self.rules = rules
+        self.reports = reports
+        let place = { (entry: Entry) in state.directory(on: entry.broker) ?? ReplicaDirectory.lost }
+        let usable = reports.filter { $0.log.condition != .corrupt && rules.isLive($0.broker, place($0)) }
+        electable =
+            usable.filter { rules.isWell($0.broker, place($0)) }
+            + usable.filter { !rules.isWell($0.broker, place($0)) }
+        silent = state.replicas.filter { id in !reports.contains { $0.broker == id } }
+        expected = silent.filter { image.brokers[$0] != nil }
+    }
+
+    /// Nil while the evidence is not sufficient.
+    var winner: Winner? {
+        let candidates = electable.filter { isCandidate($0.broker) }
+        guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
+        let isCertain = candidates.count > 1 || candidate.log.condition == .verified
+        let awaited = expected.filter {
+            !isCertain || rules.isLive($0, state.directory(on: $0) ?? ReplicaDirectory.lost)
+        }
+        guard awaited.isEmpty || candidate.hasWaited || rules.allowsEmptied else { return nil }
+
+        let challengers = electable.filter { entry in
+            !isCandidate(entry.broker) && followsUncleanElection(entry.log)
+                && isBetter(entry, than: candidate)
+                && (!isCertain || hasCommitted(entry.log, missingFrom: candidate.log))
+        }
+        let best = mostComplete(challengers) ?? candidate
+        // The histories have forked, and one must go. Without the mark the follower would refuse again.
+        let overrulesRefusal = electable.contains {
+            $0.log.condition == .refusedTruncation && $0.broker != best.broker
+                && (best.broker == state.lastKnownLeader || hasCommitted($0.log, missingFrom: best.log))
+        }
+        return winner(best, isUnclean: overrulesRefusal)
+    }
+
+    private var winnerWithoutCandidate: Winner? {
+        guard let best = mostComplete(electable) else { return nil }
+        let isCandidateAbsent = silent.contains(where: isCandidate)
+        let hasAllReports = expected.isEmpty && !isCandidateAbsent
+        let isLossKnown = reports.contains {
+            $0.log.highWatermark > best.log.end && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
+        }
+        // With write caching, every replica may have lost its tail to a power failure.
+        if hasAllReports, reports.count - electable.count <= 1, !isLossKnown || rules.cachesWrites {
+            return winner(best, isUnclean: rules.cachesWrites)
+        }
+        // No replica can have more than the last leader had (KIP-966).
+        let isLastLeaderBack = !isCandidateAbsent && electable.contains { $0.broker == state.lastKnownLeader }
+        guard rules.allowsUnclean || isLastLeaderBack else { return nil }
+        return hasAllReports || best.hasWaited || rules.allowsEmptied ? winner(best, isUnclean: true) : nil
+    }
+
+    private func winner(_ best: Entry, isUnclean: Bool) -> Winner {
+        let incomplete = reports.filter { $0.log.end < min(best.log.highWatermark, best.log.end) }
+        return Winner(broker: best.broker, isUnclean: isUnclean, incomplete: incomplete.map(\.broker))
+    }
+
+    // MARK: - Comparing logs
+
+    private func isCandidate(_ id: BrokerID) -> Bool {
+        state.isr.contains(id) || state.eligibleLeaders.contains(id)
+    }
+
+    private func mostComplete(_ entries: [Entry]) -> Entry? {
+        entries.first.map { first in entries.dropFirst().reduce(first) { isBetter($1, than: $0) ? $1 : $0 } }
+    }
+
+    /// The last epoch alone cannot decide between diverged logs: a leader can commit records of older epochs
+    /// without writing any of its own, while a deposed leader keeps an uncommitted tail of a newer epoch.
+    private func isBetter(_ a: Entry, than b: Entry) -> Bool {
+        if a.log.commonEnd(with: b.log) == min(a.log.end, b.log.end) { return a.log.end > b.log.end }
+        let hasProof = hasCommitted(a.log, missingFrom: b.log)
+        if hasProof != hasCommitted(b.log, missingFrom: a.log) { return hasProof }
+        if !hasProof, isCandidate(a.broker) != isCandidate(b.broker) { return isCandidate(a.broker) }
+        return a.log.lastEpoch > b.log.lastEpoch
+    }
+
+    private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {
+        guard followsUncleanElection(log) else { return false }
+        let committed = min(log.highWatermark, log.end)
+        // Without a common epoch, retention may have removed what they shared: only the high watermarks compare.
+        return committed > log.commonEnd(with: other) ?? min(other.highWatermark, other.end)
+    }
+
+    /// An unclean election gave up whatever older logs hold beyond the new leader's.
+    private func followsUncleanElection(_ log: LogReport) -> Bool {
+        state.uncleanEpoch.map { log.lastEpoch >= $0 } ?? true
+    }
+}

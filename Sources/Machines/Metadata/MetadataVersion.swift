@@ -1,0 +1,29 @@
+import HashTreeCollections
+
+/// The levels of `metadata.version`. A broker writes only the records, files and peer messages that the finalized
+/// level allows, so it runs next to the previous release and can be rolled back until the operator finalizes.
+package enum MetadataVersion: Int16, Comparable, Sendable {
+    /// Releases that did not know the feature. Never recorded, because they refuse to register with it.
+    case initial = 1
+    /// Storage epochs, elections on evidence, provisional votes and the cluster history.
+    case verifiedStorage = 2
+
+    package static let latest: MetadataVersion = .verifiedStorage
+    package static let feature: String = "metadata.version"
+
+    package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
+}
+
+extension ClusterImage {
+    /// The finalized level. A broker stops before it applies a level that it does not know.
+    package var metadataVersion: MetadataVersion {
+        features[MetadataVersion.feature].map { MetadataVersion(rawValue: $0) ?? .latest } ?? .initial
+    }
+
+    /// The finalized features as clients see them, sorted by name.
+    package var finalizedFeatures: [(name: String, level: Int16)] {
+        var levels = features
+        levels[MetadataVersion.feature] = metadataVersion.rawValue
+        return levels.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+}

@@ -1,0 +1,140 @@
+import Metadata
+import Testing
+import Vocabulary
+
+struct EvidenceElectionTests {
+    /// All brokers stopped in the order 1, 2, 3. The ELR holds the last `inSyncMin` of them.
+    private func outage(inSyncMin: Int = 2, _ more: [(name: String, value: String?)] = []) throws -> Cluster {
+        var cluster = try Cluster.replicated([("min.insync.replicas", "\(inSyncMin)")] + more)
+        for id: BrokerID in [1, 2, 3] { try cluster.fence(id) }
+        return cluster
+    }
+
+    private func wipe(_ id: BrokerID, in cluster: inout Cluster) throws {
+        for directory in [ReplicaDirectory.emptied, Cluster.directory(id)] {
+            let assignment = DirectoryAssignment(partition: try cluster.key("t"), directory: directory)
+            try cluster.run(.setDirectories(id, epoch: cluster.epoch(id), [assignment]))
+        }
+    }
+
+    @Test func `the longer of two candidates wins, and the incomplete one leaves the ELR`() throws {
+        var cluster = try outage()
+        try cluster.restart(2, 3)
+        #expect(try cluster.report(2, [0: 50]) == .none)
+        #expect(try cluster.report(3, [0: 100], committed: 90) == 3)
+        #expect(try cluster.partition("t").eligibleLeaders == [])
+        #expect(try cluster.partition("t").uncleanEpoch == nil)
+    }
+
+    @Test func `a single restarted candidate waits for absent replicas, but not for ever`() throws {
+        var cluster = try outage()
+        try cluster.restart(3)
+        #expect(try cluster.report(3, [0: 50]) == .none)
+        #expect(try cluster.report(3, [0: 50], atMs: 4999) == .none)
+        #expect(try cluster.report(3, [0: 50], atMs: 5000) == 3)
+    }
+
+    @Test func `a candidate that never restarted does not wait`() throws {
+        var cluster = try outage()
+        try cluster.unfence(3)
+        #expect(try cluster.report(3, [0: 50], .verified) == 3)
+    }
+
+    @Test func `a report from before a restart does not count`() throws {
+        var cluster = try outage()
+        try cluster.restart(2)
+        try cluster.report(2, [0: 100])
+        try cluster.restart(2, 3)
+        #expect(try cluster.report(3, [0: 90]) == .none)
+    }
+
+    @Test func `a replica outside the ELR wins if its log extends the only candidate's`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 2, 3)
+        try cluster.report(3, [0: 50])
+        try cluster.report(1, [0: 80])
+        #expect(try cluster.report(2, [0: 80, 1: 100]) == 2)
+    }
+
+    @Test func `an uncommitted tail of a newer epoch does not beat the candidate, and a committed one does`()
+        throws
+    {
+        for (committed, leader): (Offset, BrokerID) in [(80, 3), (81, 2)] {
+            var cluster = try outage(inSyncMin: 1)
+            try cluster.restart(1, 2, 3)
+            try cluster.report(3, [0: 100], committed: 70)
+            try cluster.report(1, [0: 80])
+            #expect(try cluster.report(2, [0: 80, 1: 120], committed: committed) == leader)
+        }
+    }
+
+    @Test func `when the only candidate was wiped, all other replicas must report`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 3)
+        try wipe(3, in: &cluster)
+        try cluster.report(3, [:])
+        try cluster.report(1, [0: 90])
+        #expect(try cluster.report(1, [0: 90], atMs: 60_000) == .none)
+        try cluster.restart(2)
+        #expect(try cluster.report(2, [0: 100], atMs: 60_000) == 2)
+    }
+
+    @Test func `a known loss is left to the operator, whose election takes the longest log`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 2, 3)
+        try cluster.report(3, [:], committed: 120, .corrupt)
+        try cluster.report(1, [0: 90])
+        #expect(try cluster.report(2, [0: 100]) == .none)
+        try cluster.run(.electLeaders(nil, unclean: true))
+        let state = try cluster.partition("t")
+        #expect(state.leader == 2 && state.uncleanEpoch == state.leaderEpoch)
+        #expect(try cluster.reloadedImage() == cluster.image)
+    }
+
+    @Test func `unclean elections wait too, so a stale replica that starts first does not win`() throws {
+        var cluster = try outage([("unclean.leader.election.enable", "true")])
+        try cluster.restart(1)
+        #expect(try cluster.report(1, [0: 10]) == .none)
+        #expect(try cluster.report(1, [0: 10], atMs: 5000) == 1)
+        #expect(try cluster.partition("t").uncleanEpoch != nil)
+    }
+
+    /// A leader that has committed new records since is kept, so one follower's word never costs the others any.
+    @Test(arguments: [false, true]) func `a refusal demotes the leader`(hasCommittedSince: Bool) throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(3)
+        try cluster.report(3, [0: 50])
+        #expect(try cluster.report(3, [0: 50], atMs: 5000) == 3)
+        try cluster.restart(2)
+        #expect(try cluster.report(2, [0: 100], committed: 100, .refusedTruncation) == .none)
+        #expect(
+            try cluster.report(3, [0: 50, 4: 60], committed: hasCommittedSince ? 60 : 50, .verified) == .none)
+        #expect(
+            try cluster.report(2, [0: 100], committed: 100, .refusedTruncation) == (hasCommittedSince ? 3 : 2)
+        )
+        #expect(try (cluster.partition("t").uncleanEpoch != nil) == hasCommittedSince)
+    }
+
+    @Test func `after a majority loss the survivor commits alone, until its ISR has grown`() throws {
+        var cluster = try Cluster.replicated()
+        try cluster.create(NewTopic(name: "gone", assignments: [(0, [1, 2])]))
+        let loss = MajorityLoss(cluster.image, lost: [1, 2])
+        #expect(loss.inSync.map(\.topic) == ["t"] && loss.unavailable.map(\.topic) == ["gone"])
+        cluster.controller = Controller(image: loss.image(historyID: UUID128(high: 5, low: 5)), seed: 1)
+        #expect(cluster.image.history?.recoveries == 1)
+        try cluster.restart(3)
+        #expect(try cluster.report(3, [0: 100]) == 3)
+        #expect(try cluster.partition("t").requiredInSync(2) == 1)
+        #expect(try cluster.reloadedImage() == cluster.image)
+
+        try cluster.restart(2)
+        let state = try cluster.partition("t")
+        let proposal = PartitionProposal(
+            partition: try cluster.key("t"), leaderEpoch: state.leaderEpoch,
+            partitionEpoch: state.partitionEpoch,
+            isr: [(2, -1), (3, -1)])
+        try cluster.run(.alterPartitions(3, epoch: cluster.epoch(3), [proposal]))
+        try cluster.fence(2)
+        #expect(try cluster.partition("t").requiredInSync(2) == 2)
+    }
+}
