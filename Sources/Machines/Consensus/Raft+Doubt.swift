@@ -44,6 +44,12 @@ extension Raft {
         }
     }
 
+    /// Whether this append would be taken for the current leader's.
+    package func wouldFollow(_ sender: ReplicaKey, _ message: RaftMessage) -> Bool {
+        guard doubt(message, from: sender) == nil else { return false }
+        return message.term > term || message.term == term && leader ?? sender == sender
+    }
+
     /// It votes, or did while our log held the entry that says so: its removal need not be committed.
     func isKnownVoter(_ key: ReplicaKey) -> Bool { voterSets.contains { $0.voters.contains(key) } }
 

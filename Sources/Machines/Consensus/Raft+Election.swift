@@ -55,7 +55,7 @@ extension Raft {
         votes = [me]
         askedAt = now
         armElectionTimer()
-        if voters.isMajority(votes) { return stand() }
+        if hasEnoughVotes { return stand() }
         requestVotes()
     }
 
@@ -70,7 +70,7 @@ extension Raft {
         votes = [me]
         isStandingByTransfer = isTransfer
         armElectionTimer()
-        if voters.isMajority(votes) { return becomeLeader() }
+        if hasEnoughVotes { return becomeLeader() }
         requestVotes()
     }
 
@@ -88,18 +88,23 @@ extension Raft {
         }
     }
 
-    mutating func preVoteAnswered(term asked: LeaderEpoch, isGranted: Bool, by key: ReplicaKey) {
+    mutating func preVoteAnswered(term asked: LeaderEpoch, isGranted: Bool, isProvisional: Bool, by key: ReplicaKey) {
         guard role == .preCandidate, isGranted, asked.value == term.value + 1, !votes.contains(key) else {
             return
         }
-        votes.append(key)
-        if canStand, voters.isMajority(votes) { stand() }
+        countVote(of: key, isProvisional: isProvisional)
+        if canStand, hasEnoughVotes { stand() }
     }
 
-    mutating func voteAnswered(isGranted: Bool, by key: ReplicaKey) {
+    mutating func voteAnswered(isGranted: Bool, isProvisional: Bool, by key: ReplicaKey) {
         guard role == .candidate, isGranted, !votes.contains(key) else { return }
+        countVote(of: key, isProvisional: isProvisional)
+        if hasEnoughVotes { becomeLeader() }
+    }
+
+    private mutating func countVote(of key: ReplicaKey, isProvisional: Bool) {
         votes.append(key)
-        if voters.isMajority(votes) { becomeLeader() }
+        if isProvisional { provisionalVotes.insert(key) } else { provisionalVotes.remove(key) }
     }
 
     // MARK: Voting
@@ -119,7 +124,9 @@ extension Raft {
             && now < askedAt.adding(milliseconds: config.heartbeatMs)
         let isHeard = isKnownVoter(key) || hearsStrangers  // Else its request for the vote itself would be ignored.
         let isGranted = asked > term && isFit(last) && !hasLiveLeader && !isFirst && isHeard
-        send(.preVoteResponse(isGranted: isGranted), to: key, term: isGranted ? asked : term)
+        send(
+            .preVoteResponse(isGranted: isGranted), to: key, term: isGranted ? asked : term,
+            isProvisional: isGranted && votesProvisionally)
     }
 
     mutating func voteRequested(term asked: LeaderEpoch, last: LogPosition, by key: ReplicaKey) {
@@ -132,7 +139,7 @@ extension Raft {
             votes = []
             armElectionTimer()
         }
-        send(.voteResponse(isGranted: isGranted), to: key)
+        send(.voteResponse(isGranted: isGranted), to: key, isProvisional: isGranted && votesProvisionally)
     }
 
     // MARK: Following

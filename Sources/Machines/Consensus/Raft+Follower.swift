@@ -9,6 +9,8 @@ struct Allegiance: Sendable {
     var answered: UInt64 = 0
     /// The leader was told that the log is durable below that.
     var reported: Offset = 0
+    /// With its log durable up to here, an unverified replica has every committed entry.
+    var catchUpGoal: Offset?
 }
 
 /// Following: §5.3 of the paper.
@@ -37,6 +39,7 @@ extension Raft {
         let isNew = take(append)
         allegiance.verified = max(allegiance.verified, committed, append.end)
         commit(upTo: min(append.committed, allegiance.verified))
+        noteLeaderCommit(append.committed)
         // New entries are answered when they are durable. Others at once: a heartbeat proves the leader's office (thesis
         // §6.4), and who sends entries that are there already waits for word of that. What only tells of a commit comes in a
         // round that was answered, and needs none.

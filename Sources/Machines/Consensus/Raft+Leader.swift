@@ -24,6 +24,7 @@ struct LeaderState: Sendable {
 extension Raft {
     mutating func becomeLeader() {
         role = .leader
+        trust = .verified
         leader = me
         leaderHeardAt = nil
         votes = []

@@ -27,6 +27,7 @@ package struct Raft: Sendable {
     package let config: RaftConfig
     package internal(set) var role = Role.follower
     package internal(set) var hardState: HardState
+    package internal(set) var trust: LogTrust
     /// Who leads `term`, as far as is known here.
     package internal(set) var leader: ReplicaKey?
     /// All below is committed, as far as is known here.
@@ -44,6 +45,8 @@ package struct Raft: Sendable {
     var connectedReplicas: Set<ReplicaKey> = []
     /// Who would vote for us, or did.
     var votes: [ReplicaKey] = []
+    /// The voters whose entry in `votes` is provisional.
+    var provisionalVotes: Set<ReplicaKey> = []
     /// The leader asked for the election that is under way.
     var isStandingByTransfer = false
     /// When this replica asked the others for their pre-votes.
@@ -79,6 +82,7 @@ package struct Raft: Sendable {
         self.log = log
         self.snapshot = snapshot
         hardState = restored.hardState
+        trust = restored.trust
         snapshotBytes = restored.snapshotBytes
         voterSets = []
         for set in restored.voterSets.sorted(by: { $0.offset < $1.offset }) where set.offset < log.end.end {
@@ -121,6 +125,7 @@ package struct Raft: Sendable {
         case .resign: resign()
         }
         settleDebt()
+        verifyIfCaughtUp()
         if hardState != before {
             let written =
                 Canary.forgetsVote.isChosen ? HardState(term: term, owes: hardState.owes) : hardState
@@ -162,9 +167,9 @@ package struct Raft: Sendable {
         switch message.body {
         case .preVoteRequest(let last): preVoteRequested(term: message.term, last: last, by: sender)
         case .preVoteResponse(let isGranted):
-            preVoteAnswered(term: message.term, isGranted: isGranted, by: sender)
+            preVoteAnswered(term: message.term, isGranted: isGranted, isProvisional: message.isProvisional, by: sender)
         case .voteRequest(let last, _): voteRequested(term: message.term, last: last, by: sender)
-        case .voteResponse(let isGranted): voteAnswered(isGranted: isGranted, by: sender)
+        case .voteResponse(let isGranted): voteAnswered(isGranted: isGranted, isProvisional: message.isProvisional, by: sender)
         case .append(let append): appendReceived(append, from: sender)
         case .appendResponse(let response): appendAnswered(response, by: sender)
         case .snapshotChunk(let chunk): chunkReceived(chunk, from: sender)
@@ -216,7 +221,7 @@ package struct Raft: Sendable {
     }
 
     /// - Parameter term: another than ours, where the message is about an election to come.
-    mutating func send(_ body: RaftMessage.Body, to key: ReplicaKey, term: LeaderEpoch? = nil) {
-        effects.append(.send(RaftMessage(term: term ?? self.term, body), to: key))
+    mutating func send(_ body: RaftMessage.Body, to key: ReplicaKey, term: LeaderEpoch? = nil, isProvisional: Bool = false) {
+        effects.append(.send(RaftMessage(term: term ?? self.term, body, isProvisional: isProvisional), to: key))
     }
 }

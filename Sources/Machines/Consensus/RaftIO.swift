@@ -119,6 +119,7 @@ package enum RaftOutgoing: Equatable, Sendable {
 /// and so must the host: it compares with `logStart` and `logEnd`.
 package struct RaftRestored: Sendable {
     package var hardState = HardState()
+    package var trust = LogTrust.verified
     /// The first offset in the log, and the position of the snapshot that stands for what lies before (`start` when nothing
     /// does).
     package var snapshot: SnapshotID = .start

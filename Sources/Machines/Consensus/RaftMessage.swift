@@ -26,10 +26,13 @@ package struct LogPosition: Hashable, Comparable, Sendable, CustomStringConverti
 package struct RaftMessage: Equatable, Sendable {
     package let term: LeaderEpoch
     package let body: Body
+    /// A granted vote or pre-vote of a replica that may have lost data: see `LogTrust`.
+    package let isProvisional: Bool
 
-    package init(term: LeaderEpoch, _ body: Body) {
+    package init(term: LeaderEpoch, _ body: Body, isProvisional: Bool = false) {
         self.term = term
         self.body = body
+        self.isProvisional = isProvisional
     }
 
     package enum Body: Equatable, Sendable {

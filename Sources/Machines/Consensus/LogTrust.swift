@@ -1,0 +1,59 @@
+package import Vocabulary
+
+/// Whether a replica can be sure that it still has every entry and vote that it acknowledged.
+///
+/// One that cannot casts provisional votes. They count only where the election would also be valid without any
+/// single voter, so one replica that lost its storage never decides an election.
+package enum LogTrust: Equatable, Sendable {
+    /// It has led, or caught up with a leader, since it started.
+    case verified
+    /// Nothing looks wrong, but a volume snapshot would not show. Votes are provisional until then.
+    case restarted(until: Instant)
+    /// Its storage is new, incomplete or older than the cluster knows it.
+    case suspect
+}
+
+extension Raft {
+    var votesProvisionally: Bool {
+        if Canary.trustsRestoredVoter.isChosen { return false }
+        switch trust {
+        case .verified: return false
+        case .restarted(let until): return now < until
+        case .suspect: return true
+        }
+    }
+
+    /// Whether the votes, or pre-votes, win the election.
+    var hasEnoughVotes: Bool {
+        let full = votes.filter { $0 == me ? !votesProvisionally : !provisionalVotes.contains($0) }
+        if voters.isMajority(full) { return true }
+        // Of two voters, each has every committed entry. A sole voter has no witness.
+        let needed = max(2, min(voters.majority + 1, voters.voters.count))
+        return votes.count(where: voters.contains) >= needed
+    }
+
+    /// Whether a bare majority is not enough for an election, as far as this replica knows.
+    package var isHeldUpByProvisionalVotes: Bool {
+        isVoter && votesProvisionally || votes.contains(where: provisionalVotes.contains)
+    }
+
+    /// The host has learned that the storage went back. A replica that has caught up since is not affected.
+    package mutating func suspectStorage() { if trust != .verified { trust = .suspect } }
+
+    /// A leader's commit offset covers all earlier terms once it lies in the leader's own term (§8).
+    mutating func noteLeaderCommit(_ end: Offset) {
+        guard trust != .verified, allegiance.catchUpGoal == nil, end <= allegiance.verified,
+            log.position(at: end)?.term == term
+        else { return }
+        allegiance.catchUpGoal = end
+    }
+
+    mutating func verifyIfCaughtUp() {
+        guard trust != .verified, let leader, let goal = allegiance.catchUpGoal, durableEnd >= goal else {
+            return
+        }
+        // It may have forgotten a vote in this term, and must not cast a second one.
+        if hardState.votedFor == nil { hardState.votedFor = leader }
+        trust = .verified
+    }
+}
