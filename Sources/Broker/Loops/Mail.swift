@@ -61,6 +61,8 @@ package enum ControlMessage: Sendable {
     case suspected(Partition, from: Offset)
     /// A leader here says who is in sync: the controller is to agree.
     case isrProposed(PartitionProposal)
+    /// A follower kept committed records that the leader of that epoch lacks.
+    case truncationRefused(Partition, LeaderEpoch)
     case quorum(QuorumNews)
 }
 

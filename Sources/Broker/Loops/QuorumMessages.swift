@@ -35,6 +35,8 @@ package enum QuorumNews: Sendable {
     case adminEnded(id: UInt64, AdminDesk.Outcome)
     /// This replica takes no part any more.
     case failed(String)
+    /// The broker must stop, for another reason than its disk. The text names the cause and the remedy.
+    case mustStop(String)
 }
 
 extension QuorumNews {

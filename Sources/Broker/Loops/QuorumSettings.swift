@@ -1,3 +1,4 @@
+import Metadata
 package import Vocabulary
 
 /// How this broker takes part in the quorum that keeps the cluster's metadata and the znodes.
@@ -42,6 +43,14 @@ package struct QuorumSettings: Sendable, Equatable {
     package var snapshotBytes: Int64 = 20 << 20
     /// `metadata.log.max.snapshot.interval.ms`; nil: never for time's sake.
     package var snapshotMs: Int64? = 3_600_000
+    /// `controller.quorum.restart.wait.ms`: how long a restarted voter holds out for more than a bare majority.
+    package var restartWaitMs: Int64 = 3000
+    /// `controller.quorum.trust.local.log`: this voter's votes count in full even if its storage was wiped or restored.
+    package var trustsLocalLog = false
+    /// `leader.election.wait.ms`: how long a partition election with a single restarted candidate waits for other replicas.
+    package var electionWaitMs: Int64 = 5000
+    /// The `metadata.version` of a new cluster. Only tests choose an older one.
+    package var initialMetadataVersion: Int16 = MetadataVersion.latest.rawValue
 
     package init() {}
 

@@ -12,6 +12,26 @@ package final class QuorumShared: Sendable {
     /// Others lead what this broker led, as far as there are any.
     package var hasHandedOver: Bool { leadsNothing.load(ordering: .acquiring) }
 
+    private let quorumIsReachable = Atomic(false)
+    /// A leader is known, and has responded recently.
+    package var hasQuorum: Bool { quorumIsReachable.load(ordering: .relaxed) }
+
+    private let logIsUnverified = Atomic(true)
+    /// The metadata log has not caught up with a leader since the start.
+    package var isCatchingUp: Bool { logIsUnverified.load(ordering: .relaxed) }
+
+    private let logWasEmpty = Atomic(false)
+    /// The metadata log was empty at the start: this storage has never been part of the cluster.
+    package var startedEmpty: Bool {
+        get { logWasEmpty.load(ordering: .acquiring) }
+        set { logWasEmpty.store(newValue, ordering: .releasing) }
+    }
+
+    package func publish(hasQuorum: Bool, isCatchingUp: Bool) {
+        quorumIsReachable.store(hasQuorum, ordering: .relaxed)
+        logIsUnverified.store(isCatchingUp, ordering: .relaxed)
+    }
+
     package func handedOver() { leadsNothing.store(true, ordering: .releasing) }
 
     package func left() { isGone.store(true, ordering: .releasing) }

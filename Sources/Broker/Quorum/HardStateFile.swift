@@ -37,6 +37,11 @@ enum HardStateFile {
         return (state, bytes != encode(state))
     }
 
+    /// Neither copy passes its checksum. A file of a later version does.
+    static func isLost(_ bytes: [UInt8]) -> Bool {
+        [bytes.prefix(copyAt), bytes.dropFirst(copyAt)].allSatisfy { (try? CheckedText.decode($0, of: path)) == nil }
+    }
+
     private static func decodeCopy(_ bytes: ArraySlice<UInt8>) throws(QuorumError) -> HardState {
         var state = HardState()
         for (name, value) in try CheckedText.decode(bytes, of: "quorum-state") {

@@ -75,9 +75,9 @@ struct LogOpening {
         }
         // A snapshot came whole, and the crash came before the log had made room for it.
         if log.endOffset < snapshot.end { try log.restart(at: snapshot.end, now: now) }
-        guard log.startOffset <= snapshot.end else {
-            throw QuorumError(
-                "it begins at \(log.startOffset), and the newest snapshot ends at \(snapshot.end)")
+        if log.startOffset > snapshot.end {
+            try lost(log.endOffset, "it begins at \(log.startOffset), and the newest snapshot ends at \(snapshot.end)")
+            try log.restart(at: snapshot.end, now: now)
         }
         try leadUp(log)
         // Nobody has looked at what lies before. Who still needs that gets the snapshot.

@@ -8,6 +8,7 @@ import Vocabulary
 extension LogReplica {
     /// The log cannot be read from `offset` on.
     func unreadable(_ offset: Offset, _ error: LogError) {
+        if case .disk(let disk) = error, disk.isResourceShortage { return }  // The next heartbeat's response retries.
         if case .disk(let disk) = error, disk.reason != .corrupt { return fail("\(error)") }
         if offset >= committed { return giveUp(from: offset, error) }
         if !snapshots.replacesDamage {

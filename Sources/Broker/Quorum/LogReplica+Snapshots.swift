@@ -104,7 +104,7 @@ extension LogReplica {
         snapshots.inMaking?.discard()
         snapshots.inMaking = nil
         tell(.snapshotEnded(.failure(AdminRefusal("\(error)"))))
-        guard error.reason == .noSpace else { return fail("\(error)") }
+        guard error.isResourceShortage else { return fail("\(error)") }
         snapshots.fullUntil = turn.now.instant.adding(milliseconds: 10_000)
         turn.log(.error, "There is no space for a snapshot.", [("reason", "\(error)")])
     }
@@ -147,10 +147,13 @@ extension LogReplica {
                 snapshots.incoming = nil
             }
             step(.chunkStored(chunk))
-        } catch let error as DiskError where error.reason == .noSpace {
+        } catch let error as DiskError where error.isResourceShortage {
             drop(chunk, "There is no space for the leader's snapshot; it is asked for again.", error)
         } catch let damage as SnapshotDamage {
             drop(chunk, "The leader's snapshot came damaged; it is asked for again.", damage)
+        } catch let error as FieldError {
+            dropIncoming()
+            stop("\(UpgradeNeeded(error))")
         } catch {
             dropIncoming()
             fail("\(error)")

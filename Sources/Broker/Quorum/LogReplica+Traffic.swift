@@ -12,6 +12,7 @@ extension LogReplica {
     /// - Returns: what is wrong with it, if anything is.
     func received(_ message: RaftMessage, _ payload: [UInt8], from key: ReplicaKey) -> String? {
         if let flaw = message.flaw { return flaw }
+        checkStorage(against: message, from: key)
         var message = message
         switch message.body {
         case .append(let append):
@@ -37,6 +38,8 @@ extension LogReplica {
         do {
             let bytes = try inHand.bytes(from: from, end: end)
             pending += try log.appendReceived(bytes, end: end, now: turn.now.timestamp)
+        } catch let error as UpgradeNeeded {
+            stop("\(error)")
         } catch let error as LogError {
             appendFailed(error)
         } catch {
@@ -46,7 +49,7 @@ extension LogReplica {
 
     private func appendFailed(_ error: LogError) {
         switch error {
-        case .disk(let error) where error.reason == .noSpace:
+        case .disk(let error) where error.isResourceShortage:
             turn.log(.error, "There is no space for the quorum's entries; they are asked for again.", [("reason", "\(error)")])
             fullUntil = turn.now.instant.adding(milliseconds: Self.fullMs)
         case .unfitting(let why):

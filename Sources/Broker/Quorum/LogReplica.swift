@@ -27,11 +27,13 @@ final class LogReplica {
     private var isStepping = false
     /// Raft's, from before the step that is under way.
     private var voterSets: [PlacedVoterSet] = []
+    private var trustBeforeStep = LogTrust.suspect
     private var news: Deque<ReplicaNews> = []
     /// The entries behind `committed`, decoded when they came.
     var pending: Deque<LoggedEntry> = []
     private var connected: Set<ReplicaKey> = []
     private var chance: SeededGenerator
+    private var storage: StorageGuard
     /// The append or the piece of a snapshot that Raft was told of last; its bytes.
     var inHand: InHand?
     /// What lies on the disk of the replica's term and vote.
@@ -47,7 +49,11 @@ final class LogReplica {
     /// Messages that Raft did not believe.
     private var doubts: [Doubt: RepeatedLine] = [:]
 
-    init(_ me: ReplicaKey, _ found: QuorumFound, _ settings: QuorumSettings, chance: SeededGenerator, turn: LoopTurn) {
+    init(
+        _ me: ReplicaKey, _ found: QuorumFound, _ storage: StorageGuard, _ settings: QuorumSettings, chance: SeededGenerator,
+        turn: LoopTurn
+    ) {
+        self.storage = storage
         self.me = me
         self.settings = settings
         self.turn = turn
@@ -101,6 +107,7 @@ final class LogReplica {
         while failure == nil, silentUntil == nil, let event = events.popFirst() {
             raft.termMax = .highest(by: turn.now.timestamp)
             voterSets = raft.voterSets
+            trustBeforeStep = raft.trust
             for effect in raft.step(event, at: turn.now.instant) {
                 carryOut(effect)
                 // What is left rests on what the disk did not take.
@@ -166,6 +173,34 @@ final class LogReplica {
             [("replica", "\(key)"), ("its.leader.epoch", "\(message.term)"), ("leader.epoch", "\(raft.term)"), ("times", "\(count)")])
     }
 
+    // MARK: - Trust in the storage
+
+    /// Includes what was committed before the start and is not applied yet.
+    var knownCommitted: Offset { storage.committed(raft) }
+
+    func checkStorage(against peer: PeerHello.Details) { suspectStorage(storage.doubt(from: peer, raft)) }
+
+    func checkStorage(against message: RaftMessage, from key: ReplicaKey) {
+        suspectStorage(storage.doubt(from: message, raft))
+        guard case .append(let append) = message.body, raft.wouldFollow(key, message), storage.contradictsCommitted(append, raft)
+        else { return }
+        stop(
+            "Broker \(key.id) leads the quorum but lacks metadata committed below offset \(knownCommitted), so other voters "
+                + "lost data. This broker keeps its copy. To continue from it, stop all brokers and run 'needletail cluster "
+                + "recover' here. To discard it, move \(QuorumLog.directory) out of \(log.disk.name) and start again.")
+    }
+
+    private func suspectStorage(_ reason: String?) {
+        guard let reason, case .restarted = raft.trust else { return }
+        raft.suspectStorage()
+        do throws(DiskError) { try storage.suspect(reason) } catch { if !error.isResourceShortage { fail("\(error)") } }
+    }
+
+    private func recordProgress() {
+        guard failure == nil else { return }
+        do throws(DiskError) { try storage.advance(raft) } catch { if !error.isResourceShortage { fail("\(error)") } }
+    }
+
     // MARK: - Time
 
     /// Does what is due.
@@ -173,12 +208,13 @@ final class LogReplica {
         endSilence()
         if raft.nextWake <= turn.now.instant { step(.timePassed) }
         lookForSpace()
+        recordProgress()
     }
 
     /// When there is something to do next; nil: it takes no part.
     var nextWake: Instant? {
         if failure != nil { return nil }
-        return min(silentUntil ?? raft.nextWake, awaitsSpace ? fullUntil : .distantFuture)
+        return min(silentUntil ?? raft.nextWake, awaitsSpace ? fullUntil : .distantFuture, storage.nextWake(raft) ?? .distantFuture)
     }
 
     /// The end of a turn: what was appended in it is to be synced.
@@ -214,7 +250,7 @@ final class LogReplica {
         do throws(DiskError) {
             for batch in batches { try append(batch) }
         } catch {
-            guard error.reason == .noSpace else { return fail("\(error)") }
+            guard error.isResourceShortage else { return fail("\(error)") }
             turn.log(
                 .error, "There is no space for the quorum's entries; another broker may lead it.", [("reason", "\(error)")])
             awaitsSpace = true
@@ -261,7 +297,7 @@ final class LogReplica {
             try log.disk.replaceWhole(HardStateFile.path, HardStateFile.encode(state), directory: QuorumLog.directory)
             persisted = state
         } catch {
-            guard error.reason == .noSpace else { return fail("\(error)") }
+            guard error.isResourceShortage else { return fail("\(error)") }
             turn.log(
                 .error, "There is no space for the quorum's state; this replica is silent until there is.",
                 [("reason", "\(error)")])
@@ -309,6 +345,7 @@ final class LogReplica {
         let isNews = raft.hardState != persisted || raft.role == .leader
         var restored = RaftRestored()
         restored.hardState = persisted
+        restored.trust = raft.trust == .verified && isStepping ? trustBeforeStep : raft.trust
         restored.snapshot = snapshots.newest
         restored.snapshotBytes = snapshots.newestBytes
         restored.logStart = log.startOffset
@@ -330,5 +367,13 @@ final class LogReplica {
             "The log directory that holds the metadata log failed; the broker stops.",
             [("reason", why)])
         news.append(.failed(why))
+    }
+
+    /// - Parameter why: the cause and the remedy.
+    func stop(_ why: String) {
+        guard failure == nil else { return }
+        failure = why
+        turn.log(.critical, "This broker cannot take part in the cluster, and stops.", [("reason", why)])
+        news.append(.stopped(why))
     }
 }

@@ -3,6 +3,7 @@ import Coordination
 import HashTreeCollections
 import Loops
 import Metadata
+import Ports
 import Vocabulary
 
 /// This broker's own place in the cluster: a session, kept alive as long as the quorum loop turns, with the ephemeral znode
@@ -27,7 +28,7 @@ package final class Membership {
         case join
         /// The leader learns who was heard from.
         case heard
-        /// The quorum thinks that this voter listens elsewhere.
+        /// The voter set has an old address or directory for this broker.
         case correction
         case leave
         /// The leadership goes to another voter, for this one stops.
@@ -48,6 +49,7 @@ package final class Membership {
     /// It was in once: a session that ends is asked for anew.
     private var wasIn = false
     private var isCorrecting = false
+    private var correction: VoterCorrection
     /// Sessions whose clients said something since the leader was told last.
     private var heard: Set<Int64> = []
     /// When the leader is told next.
@@ -73,6 +75,7 @@ package final class Membership {
         self.shared = shared
         self.chance = chance
         self.turn = turn
+        correction = VoterCorrection(on: replica.log.disk)
         nextHeard = turn.now.instant
         vouchedAt = turn.now.instant
     }
@@ -170,15 +173,15 @@ package final class Membership {
         if case .fresh = outcome { vouchedAt = max(vouchedAt, telling.since) } else { heard.formUnion(telling.sessions) }
     }
 
-    /// A voter that listens elsewhere than the quorum thinks says so (KIP-853).
     private func correctVoter() {
-        guard let endpoint = config.quorum.endpoint, let voter = replica.voters.voter(replica.me.id), voter.key == replica.me,
-            !isCorrecting
-        else { return }
-        let right = Voter(key: replica.me, host: endpoint.host, port: UInt16(clamping: endpoint.port))
-        guard voter != right else { return }
-        isCorrecting = true
-        questions.ask(.quorum(.updateVoter(right)), for: .membership(.correction))
+        guard !isCorrecting else { return }
+        do throws(DiskError) {
+            guard let change = try correction.nextChange(replica) else { return }
+            isCorrecting = true
+            questions.ask(.quorum(change), for: .membership(.correction))
+        } catch {
+            if !error.isResourceShortage { replica.fail("\(error)") }
+        }
     }
 
     // MARK: - Going out
@@ -204,7 +207,9 @@ package final class Membership {
         switch step {
         case .join: return joined(outcome)
         case .heard: told(outcome)
-        case .correction: isCorrecting = false
+        case .correction:
+            isCorrecting = false
+            if case .quorum(.done) = outcome, session != nil { correctVoter() }
         case .leave: handOver()
         case .handOver: shared.left()
         }

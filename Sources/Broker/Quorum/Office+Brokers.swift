@@ -10,6 +10,8 @@ extension Office {
     /// Lets a broker in: its session, its znode and its registration, in one batch. The broker epoch is the znode's czxid.
     func letIn(_ ask: JoinAsk, for asker: Asker) {
         var new = ask.broker
+        // A sole voter must also check its logs before it leads, once other brokers may hold replicas.
+        if state.metadata.image.brokers.keys.contains(where: { $0 != new.id }), new.id == config.nodeID { new.startsFenced = true }
         do throws(MetadataError) {
             try checkDuplicate(of: new)
             new.epoch = nil
@@ -127,8 +129,8 @@ extension Office {
         makeParents(of: BrokerZnodes.clusterID)
         let znode = create(BrokerZnodes.clusterID, BrokerZnodes.cluster(clusterID), owner: nil)
         do throws(MetadataError) {
-            let decision = try state.metadata.decide(
-                .formatCluster(clusterID: clusterID, features: FeatureRange.served.map { ($0.name, $0.max) }), at: turn.now.timestamp)
+            let features = FeatureRange.served.map { ($0.name, $0.name == MetadataVersion.feature ? config.quorum.initialMetadataVersion : $0.max) }
+            let decision = try state.metadata.decide(.formatCluster(clusterID: clusterID, features: features), at: turn.now.timestamp)
             propose(facts: decision.records, with: znode)
         } catch {
             invariantFailed("a new cluster cannot be formatted: \(error)")

@@ -1,6 +1,7 @@
 import Consensus
 import Coordination
 import Loops
+import Metadata
 import Vocabulary
 
 /// The quorum's own affairs: what it looks like, who belongs to it, who leads it.
@@ -63,7 +64,27 @@ extension Office {
                     .invalidRequest,
                     "Of the voters that there would be no majority is heard from, so the cluster could not go on.")
             }
-        answer(asker, .quorum(reply))
+        guard let id = unregistering.take() else { return answer(asker, .quorum(reply)) }
+        if case .refused(let code, let message) = reply {
+            answer(asker, .metadata(.failure(MetadataError(code, "The vote of broker \(id) cannot be removed. \(message)"))))
+        } else if state.metadata.image.broker(id) == nil {
+            answer(asker, .metadata(.success(.done)))
+        } else {
+            enqueue(.unregisterBroker(id), for: asker)
+        }
+    }
+
+    /// A stopped broker loses its vote first, or it would count against every majority. A running one still votes.
+    func unregister(_ id: BrokerID, for asker: Asker) {
+        guard let voter = replica.voters.voter(id), voter.key != replica.me, brokerSession(id) == nil else {
+            return enqueue(.unregisterBroker(id), for: asker)
+        }
+        guard voterChange == nil else {
+            let error = MetadataError(.requestTimedOut, "Another change of the voters is under way; try again.")
+            return holdUntilProved(asker, .metadata(.failure(error)))
+        }
+        unregistering = id
+        change(asker, .removeVoter(voter.key))
     }
 
     private func transferLeadership(to id: BrokerID?, _ asker: Asker) {

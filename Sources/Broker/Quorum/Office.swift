@@ -38,12 +38,15 @@ final class Office {
     /// When containers and nodes with a time to live are looked at again.
     private var nextSweep = Instant.distantFuture
     private var nextBalance = Instant.distantFuture
+    private var nextInternalTopicCheck = Instant(nanoseconds: 0)
     /// What `/zookeeper/config` says, or will.
     var publishedVoters: VoterSet?
     var observers: [ServerLine] = []
     /// Who waits for a change of the voters, and for the leadership to be handed over.
     var voterChange: Asker?
     var transfer: Asker?
+    /// The broker to unregister once `voterChange` has removed its vote.
+    var unregistering: BrokerID?
 
     init(_ config: BrokerConfig, clusterID: String, _ state: ClusterState, _ replica: LogReplica, turn: LoopTurn) {
         self.config = config
@@ -79,7 +82,7 @@ final class Office {
         for lost in held.takeAll() { answer(lost.asker, .notLeader) }
         // Raft has said how they end, unless it began anew.
         for asker in [voterChange, transfer].compactMap({ $0 }) { answer(asker, .notLeader) }
-        (voterChange, transfer) = (nil, nil)
+        (voterChange, transfer, unregistering) = (nil, nil, nil)
     }
 
     /// - Returns: whether all of earlier terms is applied now, so that it begins to decide.
@@ -124,8 +127,19 @@ final class Office {
             planBalance()
             commands.append((.electLeaders(nil, unclean: false), .nobody))
         }
+        growInternalTopics()
         if let session { publishController(session) }
         publishVoters()
+    }
+
+    private func growInternalTopics() {
+        guard nextInternalTopicCheck <= turn.now.instant else { return }
+        nextInternalTopicCheck = turn.now.instant.adding(milliseconds: 1000)
+        let records = state.metadata.growInternalTopics()
+        if records.isEmpty { return }
+        turn.log(.info, "Bringing internal topics to their configured replication.", [("records", "\(records.count)")])
+        beginCommand()
+        propose(facts: records)
     }
 
     /// Nothing is due while the leadership is handed over: Raft wakes us when that is over.
@@ -147,13 +161,16 @@ final class Office {
         beginCommand()
         switch question {
         case .coordination(let command): decide(command, for: asker)
-        case .metadata(let command): commands.append((command, asker))
+        case .metadata(.unregisterBroker(let id)): unregister(id, for: asker)
+        case .metadata(let command): enqueue(command, for: asker)
         case .readIndex: holdUntilProved(asker, .fresh)
         case .join(let ask): letIn(ask, for: asker)
         case .quorum(let question): decide(question, for: asker)
         case .heard(let sessions): heard(sessions, for: asker)
         }
     }
+
+    func enqueue(_ command: MetadataCommand, for asker: Asker) { commands.append((command, asker)) }
 
     /// Items that are decided on in a turn, about: heartbeats wait for its end.
     private static let itemsMax = 1000
@@ -170,8 +187,16 @@ final class Office {
     private func decide(_ command: MetadataCommand, for asker: Asker) -> Int {
         let outcome: MetadataOutcome
         var count = 0
+        if case .reportLogs(let id, let epoch, let reports) = command {
+            state.metadata.collect(reports, from: id, epoch: epoch, at: turn.now.instant, waitMs: config.quorum.electionWaitMs)
+        }
         do throws(MetadataError) {
+            // Nothing would fence it again.
+            if case .unfenceBroker(let id, _) = command, brokerSession(id) == nil {
+                throw MetadataError(.staleBrokerEpoch, "The session of broker \(id) has ended.")
+            }
             let decision = try state.metadata.decide(command, at: turn.now.timestamp)
+            if case .reportLogs = command { logElections(decision.records) }
             let size = decision.isAtomic ? max(1, decision.records.count) : Controller.recordsPerBatchMax
             for start in stride(from: 0, to: decision.records.count, by: size) {
                 beginCommand()
@@ -185,6 +210,23 @@ final class Office {
         // What was decided may rest on records that are not committed yet: it waits for all there are.
         holdUntilProved(asker, .metadata(outcome))
         return count
+    }
+
+    /// Warns of the elections on evidence that mean that a replica lost data.
+    private func logElections(_ records: [MetadataRecord]) {
+        let image = state.metadata.image
+        let notable = records.compactMap { record -> (TopicIDPartition, BrokerID, String)? in
+            guard case .partitionChanged(let key, let change) = record, let leader = change.leader, let old = image.partitions[key]
+            else { return nil }
+            if leader == .none { return (key, old.leader, "Demoted a leader that lacks committed records.") }
+            if change.uncleanEpoch != nil { return (key, leader, "Unclean leader election; committed records may be lost.") }
+            return old.eligibleLeaders.contains(leader) ? nil : (key, leader, "Elected the most complete replica from outside the ELR.")
+        }
+        for (key, id, message) in notable.prefix(20) {
+            turn.log(
+                .warning, message,
+                [("topic", image.topic(key.topic)?.name ?? ""), ("partition", "\(key.partition)"), ("broker.id", "\(id)")])
+        }
     }
 
     // MARK: - Proposing
@@ -285,6 +327,7 @@ extension MetadataCommand {
         case .incrementalAlterConfigs(let changes, _): changes.count
         case .reassignPartitions(let moves, _): moves.count
         case .electLeaders(let partitions, _): partitions?.count ?? 1
+        case .reportLogs(_, _, let reports): reports.count
         default: 1
         }
     }

@@ -13,6 +13,7 @@ struct PeerDialing {
 
     private var targets: [PeerAddress: (standing: Standing, failures: Int)] = [:]
     private var addresses: [UInt64: PeerAddress] = [:]  // By token.
+    private var reasons: [PeerAddress: String] = [:]
     private var nextToken: UInt64 = 1
     private var chance: SeededGenerator
 
@@ -24,7 +25,7 @@ struct PeerDialing {
     /// These are to be reached from now on.
     /// - Parameter connection: the one that was dialed there and stands already.
     mutating func setTargets(_ wanted: [PeerAddress], now: Instant, connection: (PeerAddress) -> UInt64?) {
-        for address in targets.keys where !wanted.contains(address) { targets[address] = nil }
+        for address in targets.keys where !wanted.contains(address) { (targets[address], reasons[address]) = (nil, nil) }
         for address in wanted where targets[address] == nil {
             targets[address] = (connection(address).map { .connected($0) } ?? .idle(next: now), 0)
         }
@@ -41,6 +42,16 @@ struct PeerDialing {
             return Dial(token: nextToken, host: address.host, port: address.port)
         }
     }
+
+    /// The addresses of other brokers that are to be reached, sorted.
+    var wanted: [PeerAddress] {
+        targets.filter { if case .never = $0.value.standing { false } else { true } }.keys.sorted { ($0.host, $0.port) < ($1.host, $1.port) }
+    }
+
+    /// Why the last attempt failed, unless one has succeeded since.
+    func failure(at address: PeerAddress) -> String? { reasons[address] }
+
+    mutating func noteFailure(at address: PeerAddress, _ reason: String) { if targets[address] != nil { reasons[address] = reason } }
 
     var nextDial: Instant? {
         targets.values.compactMap { if case .idle(let next) = $0.standing { next } else { nil } }.min()
@@ -59,7 +70,10 @@ struct PeerDialing {
     }
 
     /// Who is there has said who it is.
-    mutating func greeted(at address: PeerAddress) { targets[address]?.failures = 0 }
+    mutating func greeted(at address: PeerAddress) {
+        targets[address]?.failures = 0
+        reasons[address] = nil
+    }
 
     /// The other end is ourselves: it need not be dialed again.
     mutating func foundMyself(at address: PeerAddress) { targets[address]?.standing = .never }

@@ -1,5 +1,4 @@
 import Consensus
-import Loops
 import Vocabulary
 
 /// What brokers tell each other over the controller listener: a length of four bytes, a kind of one, then the fields.
@@ -14,8 +13,9 @@ enum PeerFrame {
     case ask(id: UInt64, PeerQuestion)
     case answer(id: UInt64, PeerAnswer)
 
-    /// Raised with every change of what is sent: brokers of different ones do not talk to each other.
-    static let version: UInt16 = 3
+    /// The versions of these frames that this release speaks. Two peers use the highest that both know.
+    /// Version 4 adds `PeerHello.Details` and provisional votes.
+    static let versions: ClosedRange<UInt16> = 3...4
     /// Frames of more bytes than this are nobody's: a snapshot's piece, a batch of the log, a client's request fit well below.
     static let bytesMax = 64 << 20
     /// Who has not said who it is has nothing longer to say: any stranger may connect.
@@ -66,56 +66,6 @@ enum PeerFrame {
         case .answer: self = .answer(id: try input.integer(UInt64.self), try PeerAnswer(from: &input))
         }
         try input.end()
-    }
-}
-
-/// Who is at the other end.
-struct PeerHello: Equatable {
-    let version: UInt16
-    let clusterID: String
-    let key: ReplicaKey
-    /// Where the voters listen, as far as the sender knows: the leader among them tells a new member the rest, and it may have
-    /// been told of a follower only.
-    let voters: [PeerAddress]
-
-    init(clusterID: String, key: ReplicaKey, voters: [PeerAddress]) {
-        version = PeerFrame.version
-        self.clusterID = clusterID
-        self.key = key
-        self.voters = voters
-    }
-
-    /// First bytes of it, so that a client of another protocol is told apart at once.
-    private static let magic: UInt32 = 0x4E54_5131  // NTQ1
-
-    func encode(to out: inout FieldWriter) {
-        out.put(Self.magic)
-        out.put(version)
-        out.put(clusterID)
-        out.put(key)
-        out.put(voters) { out, address in
-            out.put(address.host)
-            out.put(address.port)
-        }
-    }
-
-    init(from input: inout FieldReader) throws(FieldError) {
-        let start = input.at
-        guard try input.integer(UInt32.self) == Self.magic else {
-            throw .malformed(at: start, "it does not begin as a broker's hello does")
-        }
-        version = try input.integer(UInt16.self)
-        // Magic and version stand first in all versions. What follows in another one is not known here.
-        guard version == PeerFrame.version else {
-            _ = input.rest()
-            (clusterID, key, voters) = ("", ReplicaKey(id: .none, directory: .zero), [])
-            return
-        }
-        clusterID = try input.string()
-        key = try input.replicaKey()
-        voters = try input.array(itemBytesMin: 3) { input throws(FieldError) in
-            PeerAddress(host: try input.string(), port: try input.integer(UInt16.self))
-        }
     }
 }
 

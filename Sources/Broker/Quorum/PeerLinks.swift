@@ -8,6 +8,14 @@ final class PeerLink {
     /// Where we dialed to; nil when the other side did.
     let dialed: PeerAddress?
     fileprivate(set) var key: ReplicaKey?
+    /// The negotiated version of the frames.
+    fileprivate(set) var version = PeerFrame.versions.lowerBound
+    /// When the last frame arrived.
+    fileprivate var heardAt: Instant?
+    fileprivate var hasSentHello = false
+    fileprivate var hasSentDetails = false
+    /// Our first hello had details, so the link is not used until the peer has sent its own.
+    fileprivate var needsDetails = false
 
     fileprivate init(connection: BrokerConnection, dialed: PeerAddress?) {
         self.connection = connection
@@ -27,6 +35,7 @@ final class PeerLinks {
     private let turn: LoopTurn
     private var links: [UInt64: PeerLink] = [:]  // By connection.
     private var dialing: PeerDialing
+    private var conflicts = RepeatedLine()
     /// Where the voters listen, as the replica said that greeted us last: our log may not say, or name voters that are none any more.
     private var toldVoters: [PeerAddress] = []
     /// Replicas for which there is more than there was room for on the way.
@@ -49,7 +58,7 @@ final class PeerLinks {
     // MARK: - Dialing
 
     /// Sets what is dialed: the other voters; as long as none is known, those of the configuration; and as long as no leader is known,
-    /// those that others told of.
+    /// those that others told of and those of the configuration too, since all voters may have moved.
     func aim(at set: VoterSet, leader: ReplicaKey?) {
         let isAlone = set.voters.count == 1 && set.contains(me)
         var targets = set.voters.filter { $0.key.id != me.id }.map(PeerAddress.init)
@@ -57,6 +66,7 @@ final class PeerLinks {
         if leader == nil, !isAlone {
             let here = set.voters.filter { $0.key.id == me.id }.map(PeerAddress.init)
             targets += toldVoters.filter { !targets.contains($0) && !here.contains($0) }
+            if !Canary.ignoresNewAddresses.isChosen { targets += places.filter { !targets.contains($0) } }
         }
         dialing.setTargets(targets, now: turn.now.instant) { address in
             all.first { $0.dialed == address }?.connection.id
@@ -70,25 +80,44 @@ final class PeerLinks {
     /// - Returns: nil when nobody waits for that connection any more.
     func dialed(_ token: UInt64) -> PeerAddress? { dialing.ended(token) }
 
-    func dialFailed(_ token: UInt64) {
-        if let address = dialing.ended(token) { dialing.retry(address, now: turn.now.instant) }
+    func dialFailed(_ token: UInt64, _ failure: DialFailure) {
+        guard let address = dialing.ended(token) else { return }
+        dialing.noteFailure(at: address, failure.reason)
+        dialing.retry(address, now: turn.now.instant)
+    }
+
+    /// The addresses from which nothing has been heard for `silenceMs`, and why.
+    func unreachable(silenceMs: Int64) -> [(address: PeerAddress, reason: String)] {
+        dialing.wanted.compactMap { address in
+            guard let link = all.last(where: { $0.dialed == address }) else {
+                return (address, dialing.failure(at: address) ?? "still resolving the name or connecting")
+            }
+            guard let key = link.key else { return (address, dialing.failure(at: address) ?? "connected, but no response to the hello") }
+            let heard = all.filter { $0.key == key }.compactMap(\.heardAt).max() ?? turn.now.instant
+            return heard.adding(milliseconds: silenceMs) <= turn.now.instant ? (address, "connected, but silent") : nil
+        }
     }
 
     // MARK: - Connections
 
-    func open(_ connection: BrokerConnection, dialed: PeerAddress?, voters: VoterSet) {
+    func open(_ connection: BrokerConnection, dialed: PeerAddress?, voters: VoterSet, _ lineage: @autoclosure () -> Lineage) {
         connection.outputMax = .max  // Two that each waited for the other to read would wait for ever.
         let link = PeerLink(connection: connection, dialed: dialed)
         links[connection.id] = link
         guard let dialed else { return }
         dialing.connected(dialed, by: connection.id)
-        send(.hello(hello(voters)), on: link)
+        sendHello(on: link, voters, lineage())
     }
 
     /// - Returns: who was at the other end, if it had said so.
     func closed(_ connection: BrokerConnection) -> ReplicaKey? {
         guard let link = links.removeValue(forKey: connection.id) else { return nil }
-        if let address = link.dialed { dialing.lost(address, connection.id, now: turn.now.instant) }
+        if let address = link.dialed {
+            if link.key == nil, !connection.isClosing {
+                dialing.noteFailure(at: address, "it closed the connection during the hello; see its log")
+            }
+            dialing.lost(address, connection.id, now: turn.now.instant)
+        }
         return link.key
     }
 
@@ -126,6 +155,7 @@ final class PeerLinks {
         }
         guard bytes.count - consumed - 4 >= length else { return nil }
         defer { consumed += 4 + length }
+        link.heardAt = turn.now.instant
         do {
             let frame = try PeerFrame(decoding: Array(bytes[consumed + 4..<consumed + 4 + length]))
             if case .hello = frame { return frame }
@@ -137,8 +167,16 @@ final class PeerLinks {
         return nil
     }
 
-    /// - Returns: who greets; nil when it is refused, or ourselves.
-    func greeted(_ link: PeerLink, _ hello: PeerHello, voters: VoterSet) -> ReplicaKey? {
+    enum Greeting {
+        /// The link can be used from now on.
+        case connected(ReplicaKey)
+        /// It was usable before, and still is.
+        case renewed
+        case conflict(Lineage.Conflict)
+    }
+
+    /// - Returns: nil when the hello is refused, is our own, or is to be followed by one with details.
+    func greeted(_ link: PeerLink, _ hello: PeerHello, voters: VoterSet, _ lineage: Lineage) -> Greeting? {
         if let flaw = flaw(of: hello, link) {
             refuse(link, flaw)
             return nil
@@ -148,28 +186,57 @@ final class PeerLinks {
             turn.close(link.connection)
             return nil
         }
-        if link.dialed == nil { send(.hello(self.hello(voters)), on: link) }
+        if !link.hasSentHello || hello.details != nil && !link.hasSentDetails {
+            sendHello(on: link, voters, lineage, isAskedForDetails: hello.details != nil)
+        }
+        guard let version = hello.commonVersion, hello.details != nil || !link.needsDetails else { return nil }
+        if let conflict = hello.details.flatMap(lineage.conflict) {
+            refuse(link, of: hello.key.id, conflict)
+            return .conflict(conflict)
+        }
+        link.version = version
+        if link.key != nil { return .renewed }
         link.key = hello.key
         link.connection.isExemptFromIdle = true
         if let address = link.dialed { dialing.greeted(at: address) }
-        return hello.key
+        return .connected(hello.key)
+    }
+
+    /// The history has become known: every peer compares it, and links from before finalization negotiate again.
+    func announce(voters: VoterSet, _ lineage: Lineage) {
+        for link in all where link.hasSentHello && !link.connection.isClosing { sendHello(on: link, voters, lineage) }
     }
 
     /// Where the voters are, as a replica says.
     func told(_ voters: [PeerAddress]) { if !voters.isEmpty { toldVoters = Array(voters.prefix(Self.toldVotersMax)) } }
 
     private func flaw(of hello: PeerHello, _ link: PeerLink) -> String? {
-        if hello.version != PeerFrame.version { return "it speaks version \(hello.version) of the protocol between brokers" }
+        if hello.commonVersion == nil {
+            return "it speaks versions \(hello.versions) of the protocol between brokers, and this broker \(PeerFrame.versions); upgrade this broker"
+        }
         if hello.clusterID != clusterID { return "it belongs to cluster \(hello.clusterID), and not to \(clusterID)" }
         if hello.key.id == me.id, hello.key != me { return "it has this broker's node.id \(me.id), and another directory" }
-        return link.key == nil ? nil : "it says hello twice"
+        return link.key == nil || link.key == hello.key && hello.details != nil ? nil : "it says hello twice"
     }
 
-    private func hello(_ voters: VoterSet) -> PeerHello {
-        PeerHello(clusterID: clusterID, key: me, voters: voters.voters.map(PeerAddress.init))
+    private func sendHello(on link: PeerLink, _ voters: VoterSet, _ lineage: Lineage, isAskedForDetails: Bool = false) {
+        let details = lineage.isFinalized || isAskedForDetails ? lineage.details : nil
+        if !link.hasSentHello { link.needsDetails = details != nil }
+        (link.hasSentHello, link.hasSentDetails) = (true, details != nil)
+        send(.hello(PeerHello(clusterID: clusterID, key: me, voters: voters.voters.map(PeerAddress.init), details: details)), on: link)
+    }
+
+    private func refuse(_ link: PeerLink, of id: BrokerID, _ conflict: Lineage.Conflict) {
+        if let address = link.dialed { dialing.noteFailure(at: address, conflict.explanation) }
+        turn.close(link.connection)
+        guard conflicts.occurred(at: turn.now.instant) != nil else { return }
+        turn.log(
+            .error, "Refused a broker with another metadata history.",
+            [("peer", link.connection.peer), ("broker.id", "\(id)"), ("reason", conflict.explanation)])
     }
 
     func refuse(_ link: PeerLink, _ why: String) {
+        if let address = link.dialed { dialing.noteFailure(at: address, why) }
         turn.log(
             .warning, "Closed a connection to another broker.",
             [
@@ -180,8 +247,6 @@ final class PeerLinks {
     }
 
     // MARK: - Sending
-
-    func send(_ frame: PeerFrame, to key: ReplicaKey) { if let link = link(to: key) { send(frame, on: link) } }
 
     func send(_ frame: PeerFrame, on link: PeerLink) {
         if case .hello = frame {} else if link.key == nil { return }

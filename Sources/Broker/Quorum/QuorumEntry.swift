@@ -59,7 +59,7 @@ extension QuorumEntry {
                 transaction.coordination = try CoordinationTransaction(decoding: coordination)
             }
             transaction.metadata = try input.array { input throws(FieldError) in
-                try MetadataRecord(decoding: try input.encoded())
+                try MetadataRecord.stored(&input)
             }
             self = .transaction(transaction)
         }

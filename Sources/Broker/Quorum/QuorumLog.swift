@@ -104,16 +104,18 @@ package final class QuorumLog {
     ///
     /// - Returns: the entries in them.
     /// - Throws: when they do not follow the log's end or are damaged: nothing is kept then.
-    func appendReceived(_ batches: [UInt8], end: Offset, now: Timestamp) throws(LogError) -> [LoggedEntry] {
+    func appendReceived(_ batches: [UInt8], end: Offset, now: Timestamp) throws -> [LoggedEntry] {
         let entries: [LoggedEntry]
         do {
             entries = try LoggedEntry.decode(batches, from: endOffset)
+        } catch let error as FieldError {
+            throw UpgradeNeeded(error)
         } catch {
-            throw .unfitting("\(error)")
+            throw LogError.unfitting("\(error)")
         }
         let first = endOffset
         guard entries.last.map({ $0.offset + 1 }) == end else {
-            throw .unfitting(
+            throw LogError.unfitting(
                 "the leader's batches end at \(entries.last?.offset ?? first), and not before \(end)")
         }
         do throws(LogError) {
@@ -255,7 +257,7 @@ package final class QuorumLog {
                 return try log.beginSync(checkpoint: true)
             } catch {
                 // A full disk has room again once something is deleted, which must not wait for a checkpoint.
-                guard error.reason == .noSpace else { throw error }
+                guard error.isResourceShortage else { throw error }
             }
         }
         return try log.beginSync()
@@ -282,7 +284,7 @@ package final class QuorumLog {
         do throws(DiskError) {
             try recoveryFile.write(log.recoveryPoint)
         } catch {
-            guard error.reason == .noSpace else { throw error }
+            guard error.isResourceShortage else { throw error }
         }
     }
 

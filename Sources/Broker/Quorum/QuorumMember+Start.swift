@@ -14,18 +14,26 @@ extension QuorumMember {
         let config = broker.config
         let me = ReplicaKey(id: config.nodeID, directory: directory.identity.directoryID)
         try adoptAlone(config, directory, me)
-        let found = try QuorumStorage.open(directory, repairs: !config.quorum.isAlone, now: turn.now.timestamp)
+        var found = try QuorumStorage.open(directory, repairs: !config.quorum.isAlone, now: turn.now.timestamp)
         let (term, written) = (found.restored.hardState.term, found.restored.runs.last?.term ?? 0)
         guard written <= term else {
             throw StartError(
                 "The metadata log in \(directory.disk.name) has entries of term \(written), and \(HardStateFile.path) "
-                    + "knows of none after \(term): it is not the file that belongs there. Restore it, or format the "
-                    + "directory anew and add it to the quorum as a new voter.")
+                    + "knows of none after \(term): it is not the file that belongs there. Restore it. If the quorum has other "
+                    + "voters, name them in controller.quorum.voters, and the broker repairs itself.")
         }
         if let known = found.state?.image.clusterID, known != broker.clusterID {
             throw StartError(
                 "The metadata log in \(directory.disk.name) is of cluster \(known), the directory of cluster \(broker.clusterID)."
             )
+        }
+        broker.quorum.startedEmpty = found.log.endOffset == 0
+        var storage: StorageGuard
+        do throws(DiskError) {
+            storage = try StorageGuard(directory, config.quorum, turn: turn)
+            found.restored.trust = try storage.initialTrust(found.restored, me: me)
+        } catch {
+            throw StartError("\(directory.disk.name) cannot be used: \(error)")
         }
         var chance = SeededGenerator(seed: seed)
         // Each start has its own ids even where the seed is the same: the log has grown since.
@@ -33,7 +41,7 @@ extension QuorumMember {
         let state = ClusterState(found.state, at: found.restored.snapshot.end, config, seed: stateSeed)
         let member: QuorumMember
         do throws(LogError) {
-            member = try QuorumMember(broker, found, state, me: me, chance: chance, turn: turn)
+            member = try QuorumMember(broker, found, storage, state, me: me, chance: chance, turn: turn)
         } catch {
             throw StartError("The metadata log cannot be begun anew behind its snapshot: \(error)")
         }

@@ -25,19 +25,28 @@ package final class QuorumMember {
     let membership: Membership
     var requests = QuorumRequests()
     private var lostBrokers = LostBrokers()
+    /// The leader's commit offset when contact was regained. The broker may have been fenced below it.
+    private var resumedAt: Offset = 0
+    private var watch = QuorumWatch()
+    private let shared: QuorumShared
+    /// The history of the applied metadata, as peers were last told.
+    private var announced: ClusterHistory?
     private var chance: SeededGenerator
     private var forClients: Deque<ClientNews> = []
     private var clientAnswers: Deque<ClientNews> = []
 
     init(
-        _ broker: Broker, _ found: QuorumFound, _ state: ClusterState, me: ReplicaKey, chance: SeededGenerator, turn: LoopTurn
+        _ broker: Broker, _ found: QuorumFound, _ storage: StorageGuard, _ state: ClusterState, me: ReplicaKey,
+        chance: SeededGenerator, turn: LoopTurn
     ) throws(LogError) {
         self.chance = chance
         self.state = state
         self.turn = turn
         config = broker.config
         clusterID = broker.clusterID
-        replica = LogReplica(me, found, config.quorum, chance: self.chance.split(), turn: turn)
+        shared = broker.quorum
+        announced = state.metadata.committed.history
+        replica = LogReplica(me, found, storage, config.quorum, chance: self.chance.split(), turn: turn)
         try replica.alignLog()
         office = Office(config, clusterID: clusterID, state, replica, turn: turn)
         links = PeerLinks(me, clusterID: clusterID, config.quorum, chance: self.chance.split(), turn: turn)
@@ -61,13 +70,16 @@ package final class QuorumMember {
         membership.advance()
         let isBusy = replica.keepSnapshots(of: state)
         settle()
+        let hasQuorum = hasLeader && !isUnheard && replica.failure == nil
+        shared.publish(hasQuorum: hasQuorum, isCatchingUp: replica.raft.trust != .verified || state.applied < resumedAt)
+        watch.advance(hasQuorum: hasQuorum, replica, links, turn: turn)
         return isBusy
     }
 
     package var nextWake: Instant? {
         let asReplica = replica.nextWake
         // One that takes no part has nothing to be in time for but its connections.
-        let asMember = asReplica == nil ? nil : membership.nextWake
+        let asMember = asReplica == nil ? nil : min(membership.nextWake, watch.nextWarning ?? .distantFuture)
         return [asReplica, asMember, office.nextWake, links.nextDial, office.isServing ? lostBrokers.nextLook : nil, questions.nextExpiry].compactMap { $0 }.min()
     }
 
@@ -124,7 +136,7 @@ package final class QuorumMember {
     // MARK: - Other replicas
 
     /// Another broker has connected.
-    package func open(_ connection: BrokerConnection) { links.open(connection, dialed: nil, voters: replica.voters) }
+    package func open(_ connection: BrokerConnection) { links.open(connection, dialed: nil, voters: replica.voters, lineage) }
 
     /// A connection that this broker dialed stands.
     /// - Returns: false when nobody waits for it any more.
@@ -132,12 +144,12 @@ package final class QuorumMember {
         if lostBrokers.ended(token) != nil { return false }  // It lives.
         guard let address = links.dialed(token), replica.failure == nil else { return false }
         connection.isExemptFromIdle = true
-        links.open(connection, dialed: address, voters: replica.voters)
+        links.open(connection, dialed: address, voters: replica.voters, lineage)
         return true
     }
 
     package func dialFailed(_ token: UInt64, _ failure: DialFailure) {
-        guard let id = lostBrokers.ended(token) else { return links.dialFailed(token) }
+        guard let id = lostBrokers.ended(token) else { return links.dialFailed(token, failure) }
         if failure.isRefused, !links.isLinked(to: id) { office.processEnded(of: id) }
     }
 
@@ -179,13 +191,31 @@ package final class QuorumMember {
     }
 
     private func greeted(_ link: PeerLink, _ hello: PeerHello) {
-        guard let key = links.greeted(link, hello, voters: replica.voters) else { return }
+        guard let greeting = links.greeted(link, hello, voters: replica.voters, lineage) else { return }
+        if case .conflict(let conflict) = greeting {
+            // A broker that still has its quorum keeps serving: the recovery may have been the mistake.
+            if conflict == .superseded, replica.leader == nil { replica.stop(conflict.explanation) }
+            return
+        }
+        if let details = hello.details { replica.checkStorage(against: details) }
+        guard case .connected(let key) = greeting else { return }
         if replica.leader == nil {
             links.told(hello.voters)
             links.aim(at: replica.voters, leader: nil)
         }
         replica.step(.connected(to: key))
         if key == replica.leader { leaderInReach() }
+    }
+
+    private var lineage: Lineage {
+        Lineage(state.metadata.committed, pending: replica.pending, committed: replica.knownCommitted, replica.raft)
+    }
+
+    private func send(_ message: RaftMessage, to key: ReplicaKey) {
+        guard let link = links.link(to: key) else { return }
+        guard message.isProvisional, link.version < 4 else { return links.send(.raft(message, payload: []), on: link) }
+        // The peer would count the vote in full, which is safe only where an election needs every voter.
+        if replica.voters.voters.count == 2 { links.send(.raft(RaftMessage(term: message.term, message.body), payload: []), on: link) }
     }
 
     private func replicate(to key: ReplicaKey) { links.send(to: key) { replica.nextFrame(to: key) } }
@@ -217,7 +247,7 @@ package final class QuorumMember {
 
     private func handle(_ news: ReplicaNews) {
         switch news {
-        case .send(let message, let key): links.send(.raft(message, payload: []), to: key)
+        case .send(let message, let key): send(message, to: key)
         case .replicate(let key): replicate(to: key)
         case .committed(let entries): apply(entries)
         case .replaced(let snapshot): replaceState(by: snapshot)
@@ -233,7 +263,8 @@ package final class QuorumMember {
             office.transferEnded(isDone)
             if !isDone { questions.askAgain() }
         case .snapshotEnded(let outcome): snapshotEnded(outcome)
-        case .failed(let why): failed(why)
+        case .failed(let why): withdraw(why, telling: .failed(why))
+        case .stopped(let why): withdraw(why, telling: .mustStop(why))
         }
     }
 
@@ -252,13 +283,13 @@ package final class QuorumMember {
         questions.askAgain()
     }
 
-    private func failed(_ why: String) {
+    private func withdraw(_ why: String, telling news: QuorumNews) {
         office.leaderChanged()
         links.closeAll()
         questions.giveUpUnderWay()
         snapshotEnded(.failure(AdminRefusal(why)))
-        forClients.append(.dropAll("the log directory that holds the metadata log failed"))
-        tell(.failed(why))
+        forClients.append(.dropAll("this broker can no longer use the metadata log"))
+        tell(news)
     }
 
     // MARK: - The state
@@ -292,6 +323,10 @@ package final class QuorumMember {
     }
 
     private func stateMoved() {
+        if announced != state.metadata.committed.history {
+            announced = state.metadata.committed.history
+            links.announce(voters: replica.voters, lineage)
+        }
         office.stateMoved()
         questions.stateMoved()
     }
@@ -315,7 +350,9 @@ package final class QuorumMember {
         case .control(let id, let bytes): commandEnded(id, bytes: bytes, answer.outcome)
         case .kafka(let request): ended(request, answer.outcome)
         case .admin(let id): wishEnded(id, answer.outcome)
-        case .membership(let step): if let news = membership.answered(step, answer.outcome) { tell(news) }
+        case .membership(let step):
+            if step == .heard, isUnheard { resumedAt = answer.index }
+            if let news = membership.answered(step, answer.outcome) { tell(news) }
         case .peer, .nobody: break
         }
     }

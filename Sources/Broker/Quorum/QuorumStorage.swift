@@ -68,9 +68,12 @@ package enum QuorumStorage {
     ) throws(StartError) -> QuorumFound {
         do {
             let disk = directory.disk
-            if !disk.exists(QuorumLog.directory) { try disk.createDirectory(QuorumLog.directory) }
+            if !disk.exists(QuorumLog.directory) {
+                try disk.createDirectory(QuorumLog.directory)
+                try disk.sync(.directory(""))
+            }
             var warnings: [String] = []
-            var hardState = try readHardState(disk, &warnings)
+            var hardState = try readHardState(disk, repairs: repairs, &warnings)
             leaveAbsurdTerm(&hardState, &warnings)
             var newest: SnapshotID?
             var leftovers: [String] = []
@@ -108,24 +111,33 @@ package enum QuorumStorage {
                     found.restored.voterSets.append(PlacedVoterSet(offset: entry.offset, voters: set))
                 }
             }
+            if repairs { try raiseTerm(of: &found, on: disk) }
             return found
+        } catch let error as FieldError {
+            throw StartError("\(UpgradeNeeded(error))")
         } catch {
             let place = "The metadata log in \(directory.disk.name)/\(QuorumLog.directory)"
             if Self.isWantOfSpace(error) {
-                throw StartError("\(place) needs some space to be opened: \(error). Free some; nothing is lost.")
+                throw StartError("\(place) needs some space or file descriptors to be opened: \(error). Free some; nothing is lost.")
             }
             throw StartError(
                 "\(place) cannot be used: \(error). "
-                    + "It holds the cluster's topics, configurations and znodes; restore it from a copy, or, where other voters "
-                    + "have it, format the directory anew and add it to the quorum as a new voter.")
+                    + "It holds the cluster's topics, configurations and znodes; restore it from a copy. If other voters have it, "
+                    + "name them in controller.quorum.voters, move it out of the log directory and start again.")
         }
     }
 }
 
 extension QuorumStorage {
     /// A damaged copy is written anew, as long as the other one is sound.
-    private static func readHardState(_ disk: any Disk, _ warnings: inout [String]) throws -> HardState {
+    private static func readHardState(_ disk: any Disk, repairs: Bool, _ warnings: inout [String]) throws -> HardState {
         guard let bytes = try disk.readWhole(HardStateFile.path) else { return HardState() }
+        if repairs, HardStateFile.isLost(bytes) {
+            var marker = MarkerFile(.catchingUp, on: disk)
+            try marker.set(true)
+            warnings.append("\(HardStateFile.path) is corrupt in both of its copies")
+            return HardState()
+        }
         let (state, isDamaged) = try HardStateFile.decode(bytes)
         guard isDamaged else { return state }
         warnings.append("\(HardStateFile.path) is damaged in one of its two copies; the other one takes its place")
@@ -133,9 +145,20 @@ extension QuorumStorage {
             try disk.replaceWhole(
                 HardStateFile.path, HardStateFile.encode(state), directory: QuorumLog.directory)
         } catch {
-            guard error.reason == .noSpace else { throw error }
+            guard error.isResourceShortage else { throw error }
         }
         return state
+    }
+
+    /// A term below that of the log's last entry means that `quorum-state` was lost, and with it perhaps a vote.
+    private static func raiseTerm(of found: inout QuorumFound, on disk: any Disk) throws(DiskError) {
+        let written = max(found.restored.runs.last?.term ?? 0, found.restored.snapshot.term)
+        guard written > found.restored.hardState.term else { return }
+        var marker = MarkerFile(.catchingUp, on: disk)
+        try marker.set(true)
+        found.restored.hardState = HardState(term: written, owes: found.restored.hardState.owes)
+        try disk.replaceWhole(HardStateFile.path, HardStateFile.encode(found.restored.hardState), directory: QuorumLog.directory)
+        found.warnings.append("\(HardStateFile.path) was missing, or older than the log")
     }
 
     /// Before terms had a bound (`LeaderEpoch.highest(by:)`), anyone's message could drive them to where no election
@@ -153,8 +176,8 @@ extension QuorumStorage {
 
     private static func isWantOfSpace(_ error: any Error) -> Bool {
         switch error {
-        case let error as DiskError: error.reason == .noSpace
-        case LogError.disk(let error): error.reason == .noSpace
+        case let error as DiskError: error.isResourceShortage
+        case LogError.disk(let error): error.isResourceShortage
         default: false
         }
     }

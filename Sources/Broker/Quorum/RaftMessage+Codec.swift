@@ -7,6 +7,8 @@ extension RaftMessage {
         case preVoteRequest = 1
         case preVoteResponse, voteRequest, voteResponse, append, appendResponse, snapshotChunk, snapshotResponse,
             timeoutNow
+        // From version 4 on.
+        case provisionalPreVote, provisionalVote
     }
 
     func encode(to out: inout FieldWriter) {
@@ -16,14 +18,14 @@ extension RaftMessage {
             out.put(type: Kind.preVoteRequest)
             out.put(last)
         case .preVoteResponse(let isGranted):
-            out.put(type: Kind.preVoteResponse)
+            out.put(type: isProvisional ? Kind.provisionalPreVote : .preVoteResponse)
             out.put(isGranted)
         case .voteRequest(let last, let isTransfer):
             out.put(type: Kind.voteRequest)
             out.put(last)
             out.put(isTransfer)
         case .voteResponse(let isGranted):
-            out.put(type: Kind.voteResponse)
+            out.put(type: isProvisional ? Kind.provisionalVote : .voteResponse)
             out.put(isGranted)
         case .append(let append):
             out.put(type: Kind.append)
@@ -46,12 +48,13 @@ extension RaftMessage {
 
     init(from input: inout FieldReader) throws(FieldError) {
         let term = try input.term()
+        let kind = try input.type(Kind.self)
         let body: Body =
-            switch try input.type(Kind.self) {
+            switch kind {
             case .preVoteRequest: .preVoteRequest(last: try input.position())
-            case .preVoteResponse: .preVoteResponse(isGranted: try input.boolean())
+            case .preVoteResponse, .provisionalPreVote: .preVoteResponse(isGranted: try input.boolean())
             case .voteRequest: .voteRequest(last: try input.position(), isTransfer: try input.boolean())
-            case .voteResponse: .voteResponse(isGranted: try input.boolean())
+            case .voteResponse, .provisionalVote: .voteResponse(isGranted: try input.boolean())
             case .append: .append(try Append(from: &input))
             case .appendResponse: .appendResponse(try AppendResponse(from: &input))
             case .snapshotChunk: .snapshotChunk(try SnapshotChunk(from: &input))
@@ -62,7 +65,7 @@ extension RaftMessage {
                         isInstalled: try input.boolean(), round: try input.integer(UInt64.self)))
             case .timeoutNow: .timeoutNow
             }
-        self.init(term: term, body)
+        self.init(term: term, body, isProvisional: kind == .provisionalPreVote || kind == .provisionalVote)
     }
 }
 

@@ -27,4 +27,6 @@ enum ReplicaNews {
     case snapshotEnded(AdminDesk.Outcome)
     /// Its disk failed: it takes no part any more.
     case failed(String)
+    /// It takes no part any more for another reason.
+    case stopped(String)
 }

@@ -106,9 +106,10 @@ enum SnapshotFile {
             length > 0, Int64(length) <= size - position - 8
         else { throw SnapshotDamage("\(path) is cut off or damaged at byte \(position)") }
         let bytes = try disk.readBytes(file, at: position + 8, count: Int(length))
-        guard bytes.withUnsafeBytes({ crc32c($0) }) == sum, let kind = Kind(rawValue: bytes[0]) else {
+        guard bytes.withUnsafeBytes({ crc32c($0) }) == sum else {
             throw SnapshotDamage("\(path) is damaged at byte \(position)")
         }
+        guard let kind = Kind(rawValue: bytes[0]) else { throw FieldError.unknownType(UInt64(bytes[0]), at: Int(position)) }
         return (kind, bytes)
     }
 

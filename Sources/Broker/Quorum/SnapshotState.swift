@@ -23,7 +23,7 @@ struct SnapshotState {
             case .metadata:
                 var input = FieldReader(bytes)
                 records += try input.array { input throws(FieldError) in
-                    try MetadataRecord(decoding: try input.encoded())
+                    try MetadataRecord.stored(&input)
                 }
                 try input.end()
             case .coordination:

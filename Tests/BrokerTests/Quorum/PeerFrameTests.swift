@@ -143,15 +143,12 @@ struct PeerFrameTests {
         }
     }
 
-    @Test func `a hello of another version is known by it, whatever follows`() throws {
+    @Test func `a hello of a later version is understood, whatever follows`() throws {
         var bytes = body(.hello(Self.hello))
         bytes[6] += 1
-        for end in 7...bytes.count {
-            guard case .hello(let hello) = try PeerFrame(decoding: Array(bytes[..<end])) else {
-                return #expect(Bool(false), "another frame")
-            }
-            #expect(hello.version == PeerFrame.version + 1)
-        }
+        guard case .hello(let hello) = try PeerFrame(decoding: bytes + [1, 2, 3]) else { return #expect(Bool(false), "another frame") }
+        #expect(hello.versions.upperBound == PeerFrame.versions.upperBound + 1)
+        #expect(hello.commonVersion == PeerFrame.versions.upperBound)
         bytes[1] ^= 1
         let error = #expect(throws: FieldError.self) { try PeerFrame(decoding: bytes) }
         #expect(error?.description.contains("hello") == true)
