@@ -73,8 +73,9 @@ extension DataLoop {
                     let hasLessNow = set[slot].toldStartOffset >= 0 && set[slot].toldStartOffset != read.startOffset
                     if hasLessNow || mayTellNews(wait) { found.isDue = true }
                 }
-                // News wait for the next answer; and there may have been no room for the next batch.
-                if isNews || set[slot].fetchOffset < read.bound { set.enqueue(slot) }
+                // News wait for the next answer; and there may have been no room for the next batch. Nothing else would tell
+                // the follower when the last records are committed.
+                if isNews || min(set[slot].fetchOffset, read.highWatermark) < read.bound { set.enqueue(slot) }
                 found.seen.append((slot, read.bound))
             }
         }
