@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 import Ports
 import Synchronization
 package import Vocabulary
@@ -76,21 +76,49 @@ extension Partition {
         case beginAt(Offset)
     }
 
+    /// The records at the end of a follower's log that its leader does not have.
+    package struct Truncation: Sendable {
+        package let offsets: Range<Offset>
+        package let highWatermark: Offset
+        /// How many of them the follower knows to be committed.
+        package let committedCount: Int64
+        /// An unclean election has given them up.
+        package let isUnclean: Bool
+        /// The follower kept them.
+        package fileprivate(set) var isRefused = false
+        /// The directory that holds a copy, or why there is none.
+        package fileprivate(set) var saved: Result<String, LogError>?
+    }
+
     package struct Adjusted: Sendable {
-        /// Records that the leader does not have.
-        package let recordsCut: Int64
+        package let truncation: Truncation?
         package let hasChanged: Bool
         /// The loops to wake.
         package let wake: UInt64
     }
 
     /// Waits for the disk: what was cut must not come back.
+    /// - Parameter keepsCommitted: refuse to truncate committed records, unless an unclean election gave them up.
     /// - Returns: nil when there is another leader by now.
-    package func adjust(_ adjustment: Adjustment, epoch: LeaderEpoch, now: Timestamp) throws(Failure) -> Adjusted? {
+    package func adjust(
+        _ adjustment: Adjustment, epoch: LeaderEpoch, keepsCommitted: Bool, now: Timestamp
+    ) throws(Failure) -> Adjusted? {
         let outcome: Result<Adjusted?, Failure> = files.withLock { files in
             guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else { return .success(nil) }
             defer { noteChange() }
             let (start, end) = (log.startOffset, log.endOffset)
+            var truncation = truncation(of: log, by: adjustment)
+            if let found = truncation, found.committedCount > 0 || found.isUnclean {
+                if keepsCommitted, !found.isUnclean, !Canary.truncatesCommitted.isChosen {
+                    truncation?.isRefused = true
+                    return .success(Adjusted(truncation: truncation, hasChanged: false, wake: 0))
+                }
+                do throws(LogError) {
+                    truncation?.saved = .success(try log.saveTail(from: found.offsets.lowerBound, now: now))
+                } catch {
+                    truncation?.saved = .failure(error)
+                }
+            }
             do throws(LogError) {
                 switch adjustment {
                 case .cut(let end, let epoch): try log.truncate(to: Self.commonEnd(log, epoch, end), now: now)
@@ -106,9 +134,28 @@ extension Partition {
             }
             return .success(
                 Adjusted(
-                    recordsCut: max(0, end - log.endOffset), hasChanged: (start, end) != (log.startOffset, log.endOffset), wake: wake))
+                    truncation: truncation, hasChanged: (start, end) != (log.startOffset, log.endOffset), wake: wake))
         }
         return try outcome.get()
+    }
+
+    private func truncation(of log: Log, by adjustment: Adjustment) -> Truncation? {
+        var (from, missingFrom): (Offset, Offset)
+        switch adjustment {
+        case .beginAt: return nil
+        case .beginAnew(let start): (from, missingFrom) = (start, start)
+        case .cut(let end, let epoch):
+            from = Self.commonEnd(log, epoch, end)
+            // Compaction can remove whole epochs from the leader's log. What lies below its `end` is only fetched again.
+            missingFrom = log.config.cleanupCompact ? max(from, end) : from
+        }
+        from = max(from, log.startOffset)
+        guard from < log.endOffset else { return nil }
+        let (highWatermark, uncleanEpoch) = standing.withLock { ($0.highWatermark, $0.uncleanEpoch) }
+        let lastEpoch = log.reader.history.latestEpoch ?? .unknown
+        return Truncation(
+            offsets: from..<log.endOffset, highWatermark: highWatermark, committedCount: max(0, highWatermark - max(from, missingFrom)),
+            isUnclean: uncleanEpoch.map { lastEpoch < $0 } ?? false)
     }
 
     /// The leader's last epoch in common may have ended here earlier than there.

@@ -41,7 +41,8 @@ extension ControlLoop {
         case .joinRefused(let error): joinRefused(error)
         case .leader(let id): broker.topology.update { $0.controller = id }
         case .adminEnded(let id, let result): broker.admin.ended(id, result)
-        case .failed(let why): quorumFailed(why)
+        case .failed(let why): quorumFailed(why, Self.quorumFailureText(why))
+        case .mustStop(let why): quorumFailed(why, why)
         }
     }
 
@@ -55,6 +56,8 @@ extension ControlLoop {
         }
         broker.topology.update { $0.image = image }
         noteChanges(records)
+        logReporter.note(records, in: image)
+        confirmStorageIfUpgraded()
         reconcile()
         comeUp()
     }
@@ -70,6 +73,8 @@ extension ControlLoop {
         for id in running.keys.sorted() where image.topics[id] == nil { reconciling.add(id) }
         for id in image.topics.keys.sorted() { reconciling.add(id) }
         checkRoutes()
+        logReporter.scan(image)
+        confirmStorageIfUpgraded()
         reconcile()
         comeUp()
     }
@@ -104,11 +109,11 @@ extension ControlLoop {
         for reply in held.takeExpired(at: now.instant) { reply.end(.timedOut) }
     }
 
-    private func quorumFailed(_ why: String) {
+    private func quorumFailed(_ why: String, _ message: String) {
         quorumFailure = why
         for reply in held.takeUnanswered() { reply.end(.refused(Self.storageError(why))) }
         // It would go on by metadata that grow old, and clients with it.
-        emit(.failed(StartError(Self.quorumFailureText(why))))
+        emit(.failed(StartError(message)))
     }
 
     static func storageError(_ why: String) -> MetadataError {

@@ -24,10 +24,12 @@ extension ControlLoop {
         var highWatermark: Offset?
 
         var wasInPlace: Bool { highWatermark != nil }
+        /// Its log directory was wiped or restored.
+        var isRolledBack = false
 
         func run(now: Timestamp) -> Opened {
             do throws(LogError) {
-                if !exists, wasInPlace, state.replicas.count > 1 { return .vanished }
+                if !exists, wasInPlace || isRolledBack, state.replicas.count > 1 { return .vanished }
                 if exists {
                     let (log, report) = try Log.open(
                         disk: disk, checkpoints: checkpoints, topicPartition: id, topicID: topicID, config: config.log,
@@ -78,7 +80,10 @@ extension ControlLoop {
         var unsound: [UnsoundReplica] = []
         for (index, job) in jobs.enumerated() {
             let outcome = outcomes.take(index)
-            if let flaw = flaw(of: job, outcome) { unsound.append(flaw) }
+            if let flaw = flaw(of: job, outcome) {
+                unsound.append(flaw)
+                logReporter.noteLoss(of: flaw.key, highWatermark: job.highWatermark ?? 0)
+            }
             bringUp(job, outcome, history, &summary)
         }
         publishAll()
@@ -149,12 +154,24 @@ extension ControlLoop {
             setAside(id, topic.id, in: twin, isDeleted: false, "it lies in another log directory too")
         }
         let home = directories[directory ?? 0]
+        var recovery = home.directory?.recoveryStart(of: id, topic.id) ?? RecoveryStart()
+        recovery.acceptsMissingSegments = state.replicas.count == 1 || hasNoIntactReplica(state)
+        // Needs no storage epoch: only a broker that has run before can be in the ELR.
+        let isWiped = broker.quorum.startedEmpty && there == nil && state.eligibleLeaders.contains(broker.config.nodeID)
         return Job(
             id: id, topicID: topic.id, state: state, config: config, directory: directory,
             exists: there != nil, isHere: true,
-            recovery: home.directory?.recoveryStart(of: id, topic.id) ?? RecoveryStart(), disk: home.disk.disk,
+            recovery: recovery, disk: home.disk.disk,
             checkpoints: home.directory?.checkpoints,
-            highWatermark: home.directory?.checkpoints.marks(of: id, topic.id).highWatermark)
+            highWatermark: home.directory?.checkpoints.marks(of: id, topic.id).highWatermark,
+            isRolledBack: isWiped && !Canary.trustsRestoredDirectory.isChosen || home.directory?.rollback(from: image) != nil)
+    }
+
+    /// Every replica was reported lost before this start. What is left here is then opened, so that it can be elected.
+    private func hasNoIntactReplica(_ state: PartitionState) -> Bool {
+        zip(state.replicas, state.directories).allSatisfy { id, directory in
+            image.broker(id) == nil || directory == ReplicaDirectory.lost || directory == ReplicaDirectory.emptied
+        }
     }
 
     /// The partitions that lie here and belong to topics that there are: by name, in which directories.

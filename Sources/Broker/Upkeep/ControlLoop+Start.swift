@@ -97,13 +97,11 @@ extension ControlLoop {
             // The registration tells of the directories that there were at the start.
             let failed = directories.filter { $0.directory != nil && $0.isOffline }.map(\.disk.directoryID)
             if !failed.isEmpty { insist(.failDirectories(broker.config.nodeID, epoch: epoch, directories: failed)) }
-            tellUnsound()
             tellPlaces()
         }
         checkRoutes()
-        if image.brokers[broker.config.nodeID]?.isFenced ?? false {
-            insist(.unfenceBroker(broker.config.nodeID, epoch: epoch))
-        }
+        logReporter.scan(image)
+        reportStorage()
         comeUp()
     }
 
@@ -134,7 +132,7 @@ extension ControlLoop {
             ended(look)
         }
         // What recovery kept and no sync vouches for is committed once it is synced.
-        for partition in upkeep.partitions() { requestSync(of: partition) }
+        for partition in upkeep.partitions() { scheduleSync(of: partition) }
         publishCounters()
     }
 }

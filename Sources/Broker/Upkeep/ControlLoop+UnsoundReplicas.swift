@@ -1,4 +1,5 @@
 import CommitLog
+import HashTreeCollections
 import Loops
 import Metadata
 import Partitions
@@ -22,19 +23,20 @@ extension ControlLoop {
         guard job.isHere, job.state.replicas.count > 1, let directory = job.directory else { return nil }
         let key = TopicIDPartition(topic: job.topicID, partition: job.id.partition)
         let place = directories[directory].disk.directoryID
+        // What a damaged journal lacks was acknowledged, perhaps, and may be in no file.
+        let isSuspect = job.isRolledBack || directories[directory].directory?.hasUnreportedLoss ?? false
         switch outcome {
         case .vanished: return UnsoundReplica(key: key, directory: place, hasVanished: true)
         // One that was never made has nothing committed either, and may lead.
         case .log(let log, _):
+            if job.isRolledBack { return UnsoundReplica(key: key, directory: place) }
             // With write caching a loss of power takes the end of all replicas: the controller knows that of whoever did not stop in order.
             if job.config.writeCaching { return nil }
-            // What a damaged journal lacks was acknowledged, perhaps, and may be in no file.
-            let isInDoubt = directories[directory].directory?.journalReport?.damagedWrites ?? 0 > 0
-            return log.endOffset < job.highWatermark ?? 0 || isInDoubt ? UnsoundReplica(key: key, directory: place) : nil
+            return log.endOffset < job.highWatermark ?? 0 || isSuspect ? UnsoundReplica(key: key, directory: place) : nil
         // That one comes up by itself once there is room.
-        case .failed(.disk(let error)) where error.reason == .noSpace: return nil
+        case .failed(.disk(let error)) where error.isResourceShortage: return isSuspect ? UnsoundReplica(key: key, directory: place) : nil
         // Left over from an earlier topic of that name: a new log takes its place, which was never made either.
-        case .failed(.inconsistentTopicID): return job.wasInPlace ? UnsoundReplica(key: key, directory: place) : nil
+        case .failed(.inconsistentTopicID): return job.wasInPlace || isSuspect ? UnsoundReplica(key: key, directory: place) : nil
         case .failed(.corrupted):
             damaged.insert(key)
             return UnsoundReplica(key: key, directory: nil)
@@ -49,24 +51,71 @@ extension ControlLoop {
                 .warning, "A replica may lack what it had, and is to get it back from others.",
                 [("topic", image.topic(replica.key.topic)?.name ?? ""), ("partition", String(replica.key.partition))])
         }
+        for case let directory? in directories.map(\.directory) {
+            guard let reason = directory.rollback(from: image), image.brokers.count > 1 else { continue }
+            log(
+                .warning, "A log directory was wiped, restored or copied; its replicas must catch up before they can lead.",
+                [("log.dir", directory.disk.name), ("reason", reason)])
+        }
         unsound = replicas
-        tellUnsound()
     }
 
-    /// Says it again where the broker had to register anew before it was heard.
-    func tellUnsound() {
-        let replicas = unsound
-        if replicas.isEmpty { return }
+    /// Runs after each registration: the controller hears of the losses, the directories are confirmed, and only then is the broker
+    /// unfenced. Each step waits for the one before, because a retried command could be overtaken.
+    func reportStorage() {
+        let (replicas, id, epoch) = (unsound, broker.config.nodeID, brokerEpoch)
+        if replicas.isEmpty { return confirmStorage() }
         let lost = replicas.map {
             DirectoryAssignment(partition: $0.key, directory: $0.hasVanished ? ReplicaDirectory.emptied : ReplicaDirectory.lost)
         }
-        insist(.setDirectories(broker.config.nodeID, epoch: brokerEpoch, lost)) { [unowned self] in
-            unsound = []
-            for replica in replicas where replica.hasVanished { makeAnew(replica.key) }
-            beginOrders()
+        let placed = replicas.compactMap { replica in replica.directory.map { DirectoryAssignment(partition: replica.key, directory: $0) } }
+        insist(.setDirectories(id, epoch: epoch, lost)) { [unowned self] in
+            insist(.setDirectories(id, epoch: epoch, placed)) { [unowned self] in
+                guard epoch == brokerEpoch else { return }
+                unsound = []
+                for replica in replicas where replica.hasVanished { makeAnew(replica.key) }
+                beginOrders()
+                confirmStorage()
+            }
         }
-        let anew = replicas.compactMap { replica in replica.directory.map { DirectoryAssignment(partition: replica.key, directory: $0) } }
-        if !anew.isEmpty { insist(.setDirectories(broker.config.nodeID, epoch: brokerEpoch, anew)) }
+    }
+
+    func confirmStorageIfUpgraded() {
+        guard storageConfirmedAt == .initial, image.metadataVersion > .initial else { return }
+        storageConfirmedAt = nil
+        confirmStorage()
+    }
+
+    private func confirmStorage() {
+        if storageConfirmedAt != nil { return unfence() }
+        if isConfirmingStorage { return }
+        isConfirmingStorage = true
+        begin(StorageConfirmation(directories, epoch: image.metadataVersion >= .verifiedStorage ? brokerEpoch : nil))
+    }
+
+    func storageConfirmed(_ work: StorageConfirmation) {
+        isConfirmingStorage = false
+        for case (let disk, let error?) in work.outcomes { failed(disk, error) }
+        guard let epoch = work.epoch else {
+            storageConfirmedAt = .initial
+            return image.metadataVersion == .initial ? unfence() : confirmStorageIfUpgraded()
+        }
+        guard epoch == brokerEpoch else { return confirmStorage() }
+        let written = work.outcomes.filter { $0.error == nil }.map(\.disk.directoryID)
+        insist(.recordStorageEpoch(broker.config.nodeID, epoch: epoch, directories: written)) { [unowned self] in
+            storageConfirmedAt = .verifiedStorage
+            unfence()
+        }
+    }
+
+    private func unfence() {
+        if image.brokers[broker.config.nodeID]?.isFenced == true { insist(.unfenceBroker(broker.config.nodeID, epoch: brokerEpoch)) }
+    }
+
+    func reportLogs() {
+        for reports in logReporter.takeDue(at: now.instant, image, corrupt: damaged, replica: { upkeep.partition($0) }) {
+            submit(.reportLogs(broker.config.nodeID, epoch: brokerEpoch, reports)) { [unowned self] _ in logReporter.requestEnded() }
+        }
     }
 
     private func makeAnew(_ key: TopicIDPartition) {

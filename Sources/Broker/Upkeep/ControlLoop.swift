@@ -38,6 +38,9 @@ package final class ControlLoop {
     var topicConfigs: TopicConfigs
     /// Partitions that a full disk kept from coming up: by index, where the recovery of their log begins; nil when it is still to be made.
     var awaitingSpace: [TopicID: [Int32: RecoveryStart?]] = [:]
+    /// A log could not be opened for lack of file descriptors; `awaitingSpace` is retried at the next tick.
+    var awaitsDescriptors = false
+    var descriptorWarning = RepeatedLine()
     var orders = DirectoryOrders()
     var removals = DirectoryRemovals()
     var upkeep: Upkeep
@@ -45,7 +48,12 @@ package final class ControlLoop {
     var unsound: [UnsoundReplica] = []
     /// Replicas whose logs a start found damaged: copied anew once another broker leads.
     var damaged: Set<TopicIDPartition> = []
-    var busyPartitions: [TopicIDPartition: (partition: Partition, state: PartitionState, isAnswer: Bool)] = [:]
+    var logReporter: LogReporter
+    var isConfirmingStorage = false
+    /// The `metadata.version` at which the log directories were confirmed since the start.
+    var storageConfirmedAt: MetadataVersion?
+    var busyPartitions = BusyPartitions()
+    private var syncQueue = PartitionSyncQueue()
     var moves = LogMoves()
     var scrubbing = Scrubbing()
     /// A log is being compacted; it may wait for its throttle.
@@ -81,6 +89,7 @@ package final class ControlLoop {
         self.broker = broker
         self.directories = directories
         self.startup = startup
+        logReporter = LogReporter(broker: broker.config.nodeID)
         self.now = now
         topicConfigs = TopicConfigs(
             EffectiveConfigs(image: image, broker: broker.config.nodeID, staticProperties: broker.config.properties))
@@ -104,7 +113,11 @@ package final class ControlLoop {
         case .stopsSoon: handOver()
         case .isrProposed(let proposal): isrProposals.append(proposal)
         case .suspected(let partition, let offset): scrubbing.suspect(partition, offset)
+        case .truncationRefused(let partition, let epoch): logReporter.noteRefusal(of: partition.key, epoch: epoch, in: image)
         case .quorum(let news): heard(news)
+        case .worked(let work as StorageConfirmation): storageConfirmed(work)
+        case .worked(let work as PartitionSyncWork): syncWorkEnded(work)
+        case .worked(let load as CoordinatorLoad): if let partition = load.corruptReplica { replaceCorruptLeader(partition) }
         case .worked(let work): ended(work)
         }
     }
@@ -116,15 +129,17 @@ package final class ControlLoop {
         if isStopped { return nil }
         expireReplies()
         guard startup == nil else { return held.nextDeadline }
-        if !busyPartitions.isEmpty { assignBusy() }
+        if !busyPartitions.isEmpty { retryBusyPartitions() }
         reconcile()
         upkeepIfDue()
         proposeISRs()
+        reportLogs()
         advanceMoves()
         answerDeletions()
+        for work in syncQueue.takeReady(at: now.instant) { begin(work) }
         if !reconciling.isEmpty { return now.instant }
-        let busyDue = busyPartitions.isEmpty ? nil : now.instant.adding(milliseconds: Self.busyRetryMs)
-        return [upkeep.nextTick, held.nextDeadline, moves.resumesAt, deletions.nextLook(now.instant), busyDue].compactMap { $0 }.min()
+        let busyDue = busyPartitions.isEmpty ? syncQueue.retryAt : now.instant.adding(milliseconds: BusyPartitions.retryMs)
+        return [upkeep.nextTick, held.nextDeadline, moves.resumesAt, deletions.nextLook(now.instant), busyDue, logReporter.nextWake].compactMap { $0 }.min()
     }
 
     package func takeOutbound() -> [LoopEffect] {
@@ -157,6 +172,12 @@ package final class ControlLoop {
         }
     }
 
+    /// Begins or completes an fsync of the partition, off this loop.
+    func scheduleSync(of partition: Partition, _ step: Partition.SyncStep = .begin) {
+        guard let index = directories.index(of: partition.disk) else { invariantFailed("\(partition.id) has no log directory") }
+        syncQueue.add((partition, step), directory: index)
+    }
+
     /// The cluster as a client of `listener` is told it.
     func view(_ listener: String) -> ClusterView {
         ClusterView(
@@ -174,10 +195,17 @@ package final class ControlLoop {
             _ = disk.journal?.ended(ticket)
         case .partition(let partition, let sync):
             if let error = outcome.error { return failed(partition.disk, error) }
-            let synced = partition.syncCompleted(sync, loop: .control)
-            if let error = synced.diskError { return failed(partition.disk, error) }
+            scheduleSync(of: partition, .complete(sync))
+        }
+    }
+
+    private func syncWorkEnded(_ work: PartitionSyncWork) {
+        syncQueue.ended(work, at: now.instant)
+        for (partition, synced) in work.results {
+            if let error = synced.diskError { failed(partition.disk, error) }
             if let next = synced.sync { emit(.sync(next)) }
             wake(synced.wake, for: partition)
         }
+        checkSettlings()
     }
 }

@@ -226,7 +226,9 @@ extension DataLoop {
 
     private func adjust(_ adjustment: Partition.Adjustment, _ copy: LeaderSession.Copy, _ session: LeaderSession) {
         session.hold(copy.partition.key)
-        let work = LogAdjustment(copy.partition, adjustment, leaderEpoch: copy.leaderEpoch, now: now.timestamp)
+        let work = LogAdjustment(
+            copy.partition, adjustment, leaderEpoch: copy.leaderEpoch,
+            keepsCommitted: topology.image.metadataVersion >= .verifiedStorage, now: now.timestamp)
         emit(.work(WorkRequest(work, for: nil, loop: id)))
     }
 
@@ -237,14 +239,14 @@ extension DataLoop {
         case .success(let adjusted?):
             hasChanged = adjusted.hasChanged
             wake(adjusted.wake, for: partition)
-            if adjusted.recordsCut > 0 {
-                log(
-                    .info, "Cut what the leader does not have.",
-                    [
-                        ("topic", partition.id.topic), ("partition", String(partition.id.partition)),
-                        ("records", String(adjusted.recordsCut)),
-                    ])
+            guard let truncation = adjusted.truncation else { break }
+            emit(.log(truncation.logLine(of: partition.id)))
+            if truncation.isRefused {
+                // Replication stays on hold until the controller has begun another leader epoch.
+                counters.truncationsRefused += 1
+                return emit(.post(.control(.truncationRefused(partition, work.leaderEpoch))))
             }
+            counters.committedRecordsTruncated += UInt64(truncation.committedCount)
         case .success(nil), nil: break
         case .failure(let failure):
             log(
@@ -263,10 +265,12 @@ final class LogAdjustment: Work, @unchecked Sendable {
     let partition: Partition
     let leaderEpoch: LeaderEpoch
     private let adjustment: Partition.Adjustment
+    private let keepsCommitted: Bool
     private let now: Timestamp
     private(set) var outcome: Result<Partition.Adjusted?, Partition.Failure>?
 
-    init(_ partition: Partition, _ adjustment: Partition.Adjustment, leaderEpoch: LeaderEpoch, now: Timestamp) {
+    init(_ partition: Partition, _ adjustment: Partition.Adjustment, leaderEpoch: LeaderEpoch, keepsCommitted: Bool, now: Timestamp) {
+        self.keepsCommitted = keepsCommitted
         self.partition = partition
         self.adjustment = adjustment
         self.leaderEpoch = leaderEpoch
@@ -275,7 +279,7 @@ final class LogAdjustment: Work, @unchecked Sendable {
 
     func step() -> Bool {
         do throws(Partition.Failure) {
-            outcome = .success(try partition.adjust(adjustment, epoch: leaderEpoch, now: now))
+            outcome = .success(try partition.adjust(adjustment, epoch: leaderEpoch, keepsCommitted: keepsCommitted, now: now))
         } catch {
             outcome = .failure(error)
         }

@@ -1,0 +1,70 @@
+import CommitLog
+import Metadata
+import Ports
+import Records
+import SimulatedDisk
+import Testing
+import Vocabulary
+
+@testable import Loops
+@testable import Partitions
+
+struct FollowerTruncationTests {
+    private let disk = SimulatedDisk()
+
+    /// A follower in epoch 5 with records of the epochs 0, 0, 3, 3, of which three are committed.
+    private func follower(uncleanEpoch: LeaderEpoch? = nil) throws -> Partition {
+        let (id, topic) = (TopicPartition(topic: "t", partition: 0), TopicID(high: 1, low: 1))
+        let log = try Log.create(disk: disk, topicPartition: id, topicID: topic, config: LogConfig(), now: 0)
+        for epoch: LeaderEpoch in [0, 0, 3, 3] {
+            var batch = makeBatch(["a"])
+            try batch.withUnsafeMutableBytes { bytes in
+                var items = [AppendItem(bytes: bytes, header: try BatchHeader(bytes.bytes))]
+                try log.append(&items, leaderEpoch: epoch, now: 0)
+            }
+        }
+        let partition = Partition(
+            id: id, topicID: topic, disk: BrokerDisk(disk: disk, directoryID: .zero), log: log,
+            highWatermark: 3,
+            writeCaching: false)
+        var state = PartitionState(replicas: [1, 2], directories: [.zero, .zero], isr: [2], leader: 2)
+        (state.leaderEpoch, state.uncleanEpoch) = (5, uncleanEpoch)
+        _ = partition.become(state, on: 1)
+        return partition
+    }
+
+    @Test(arguments: [Partition.Adjustment.cut(to: 1, epoch: 0), .cut(to: 9, epoch: 0), .beginAnew(at: 0)])
+    func `committed records are kept, whatever unclean election came before them`(
+        adjustment: Partition.Adjustment
+    ) throws {
+        let partition = try follower(uncleanEpoch: 3)
+        #expect(
+            try partition.adjust(adjustment, epoch: 5, keepsCommitted: true, now: 0)?.truncation?.isRefused
+                == true)
+        #expect(partition.logEnd == 4)
+    }
+
+    @Test func `uncommitted records are truncated without a copy`() throws {
+        let partition = try follower()
+        let truncation = try partition.adjust(.cut(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
+            .truncation
+        #expect(truncation?.committedCount == 0 && truncation?.saved == nil)
+        #expect(partition.logEnd == 3)
+    }
+
+    @Test func `after an unclean election the tail is saved, counted and truncated`() throws {
+        let partition = try follower(uncleanEpoch: 4)
+        let truncation = try partition.adjust(.cut(to: 1, epoch: 0), epoch: 5, keepsCommitted: true, now: 0)?
+            .truncation
+        #expect(truncation?.committedCount == 2)
+        #expect(disk.exists(try #require(truncation?.saved).get()))
+        #expect(partition.logEnd == 1)
+    }
+
+    @Test func `a report lists the epochs newest first, and only in the current leader epoch`() throws {
+        let partition = try follower()
+        #expect(partition.logReport(in: 5)?.epochs == [.init(epoch: 3, end: 4), .init(epoch: 0, end: 2)])
+        #expect(partition.logReport(in: 5)?.condition == .restarted)
+        #expect(partition.logReport(in: 6) == nil)
+    }
+}
