@@ -73,11 +73,12 @@ package struct StorageFormat {
 
     /// Refuses directories that are in use, or that the start after `--ignore-formatted` should not touch.
     private func checkFormatted(_ storages: [FormatStorage]) throws(SettingsProblems) {
-        try refuse(storages.flatMap(\.ownerProblems))
+        // Another broker's directory gets no lock file. The start refuses it.
+        guard storages.allSatisfy(\.ownerProblems.isEmpty) else { return }
         for storage in storages {
             do { _ = try commonClusterID([storage]) } catch {
-                // The start script of a single broker may draw a new cluster id each time.
-                if storages.count == 1, storage.member.settings.broker.quorum.isAlone { return }
+                // A start script that formats a whole cluster may draw a new cluster id each time.
+                if storages.count > 1 || storage.member.settings.broker.quorum.isAlone { return }
                 throw error
             }
         }

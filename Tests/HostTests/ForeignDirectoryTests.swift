@@ -58,7 +58,13 @@ struct ForeignDirectoryTests {
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let error = #expect(throws: SettingsProblems.self) { try Node(settings(), logger: logger) }
         #expect(error?.description.contains("Nothing was changed") == true)
-        #expect(throws: SettingsProblems.self) { try format() }
+        if place == "a", files[".kafka_cleanshutdown"] != nil,
+            error?.description.contains("node.id=2") == true
+        {
+            try format()  // --ignore-formatted skips another broker's volume.
+        } else {
+            #expect(throws: SettingsProblems.self) { try format() }
+        }
         #expect(try tree(root.path) == before)
     }
 

@@ -9,7 +9,7 @@ struct ClusterAddVoter: ParsableCommand {
         discussion: """
             The broker must run and have been formatted with --no-initial-voters. It gets its vote once it has caught up.
             Without --directory-id the one that it is registered with is taken.
-            A voter whose disk was replaced regains its vote by itself; this command then waits for that.
+            A voter whose disk was replaced regains its vote by itself, and does not need this command.
 
             Examples:
               needletail cluster add-voter 4 --endpoint broker4:9093
@@ -33,7 +33,9 @@ struct ClusterAddVoter: ParsableCommand {
             var limitMs = connection.requestTimeout
             let obstacle: String
             switch addition.step(quorum) {
-            case .done: return print("broker \(id) votes \(quorum.voter(id)?.replicaDirectoryId == before ? "already" : "now")")
+            case .done:
+                if quorum.voter(id)?.replicaDirectoryId == before { throw Failure.failed("broker \(id) votes already") }
+                return print("broker \(id) votes now")
             case .add(let directory):
                 guard let error = try add(directory, session) else { return print("broker \(id) votes now") }
                 obstacle = "broker \(id): \(error)"
