@@ -68,6 +68,14 @@ struct EvidenceElectionTests {
         }
     }
 
+    @Test func `a far older log does not beat a candidate that forgot its high watermark`() throws {
+        var cluster = try outage()
+        try cluster.restart(1, 2, 3)
+        try cluster.report(1, [0: 100], committed: 100)
+        try cluster.report(2, [20: 1000])
+        #expect(try cluster.report(3, [20: 1000]) == 2)
+    }
+
     @Test func `when the only candidate was wiped, all other replicas must report`() throws {
         var cluster = try outage(inSyncMin: 1)
         try cluster.restart(1, 3)

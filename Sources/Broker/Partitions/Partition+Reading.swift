@@ -37,7 +37,7 @@ extension Partition {
             lookUp = nil
             switch outcome {
             case .success(let found): slice = found
-            case .failure(.offsetOutOfRange): error = .offsetOutOfRange
+            case .failure(.offsetOutOfRange(_, let start, _)): (error, startOffset) = (.offsetOutOfRange, start)
             // The log was cut or began anew meanwhile: the client asks again, and finds it as it is.
             case .failure(.stale): error = .notLeaderOrFollower
             case .failure(let failure):
@@ -69,6 +69,8 @@ extension Partition {
             return read
         case .none:
             read.error = .offsetOutOfRange
+            // Retention may just have moved it. An older one would tell a follower to truncate committed records.
+            read.startOffset = reader.startOffset
             return read
         }
         let bound = switch isolation {

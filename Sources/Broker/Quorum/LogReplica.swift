@@ -93,7 +93,9 @@ final class LogReplica {
 
     func step(_ event: RaftEvent) {
         switch event {
-        case .connected(let key): connected.insert(key)
+        case .connected(let key):
+            connected.insert(key)
+            storage.connected(to: key, &raft)
         case .connectionLost(let key): connected.remove(key)
         default: break
         }

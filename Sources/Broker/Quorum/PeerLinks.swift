@@ -10,6 +10,8 @@ final class PeerLink {
     fileprivate(set) var key: ReplicaKey?
     /// The negotiated version of the frames.
     fileprivate(set) var version = PeerFrame.versions.lowerBound
+    /// The number of voters in the peer's hello.
+    fileprivate(set) var voterCount = 0
     /// When the last frame arrived.
     fileprivate var heardAt: Instant?
     fileprivate var hasSentHello = false
@@ -194,7 +196,7 @@ final class PeerLinks {
             refuse(link, of: hello.key.id, conflict)
             return .conflict(conflict)
         }
-        link.version = version
+        (link.version, link.voterCount) = (version, hello.voters.count)
         if link.key != nil { return .renewed }
         link.key = hello.key
         link.connection.isExemptFromIdle = true

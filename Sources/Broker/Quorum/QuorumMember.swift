@@ -215,7 +215,7 @@ package final class QuorumMember {
         guard let link = links.link(to: key) else { return }
         guard message.isProvisional, link.version < 4 else { return links.send(.raft(message, payload: []), on: link) }
         // The peer would count the vote in full, which is safe only where an election needs every voter.
-        if replica.voters.voters.count == 2 { links.send(.raft(RaftMessage(term: message.term, message.body), payload: []), on: link) }
+        if replica.voters.voters.count == 2, link.voterCount == 2 { links.send(.raft(RaftMessage(term: message.term, message.body), payload: []), on: link) }
     }
 
     private func replicate(to key: ReplicaKey) { links.send(to: key) { replica.nextFrame(to: key) } }

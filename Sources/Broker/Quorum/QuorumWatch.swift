@@ -29,7 +29,11 @@ struct QuorumWatch {
         var fields = [("voters", voters.map { "\($0.key.id)" }.joined(separator: ","))]
         if replica.raft.isHeldUpByProvisionalVotes {
             fields.append(
-                ("reason", "a voter has just restarted or may have lost data, so one more voter must start"))
+                (
+                    "reason",
+                    "a voter has just restarted or may have lost data, so one more voter must start; "
+                        + "if its data is known to be complete, start it with controller.quorum.trust.local.log=true"
+                ))
         }
         turn.log(
             .warning,

@@ -8,6 +8,9 @@ import Vocabulary
 struct StorageGuard {
     private var marker: MarkerFile
     private var hint: CommitHintFile
+    private var hasMetVoter: Bool = false
+    /// In any term since the start: a founding voter, whose log is rightly empty.
+    private var hasVoted: Bool = false
     /// As the start found them.
     private let storageEpoch: Int64?
     private let isCopy: Bool
@@ -33,11 +36,17 @@ struct StorageGuard {
             return .verified
         }
         let end = max(restored.runs.last ?? .start, restored.snapshot)
-        // Only a cluster that records storage epochs understands provisional votes.
-        let waitMs = storageEpoch == nil ? 0 : settings.restartWaitMs
-        let restarted = LogTrust.restarted(until: turn.now.instant.adding(milliseconds: waitMs))
-        // A sole voter can only wait to hear that the quorum has grown since its backup was taken.
-        if restored.voterSets.last?.voters.keys == [me] { return settings.isAlone ? .verified : restarted }
+        let restarted = LogTrust.restarted(until: endOfRestartWait)
+        if let set = restored.voterSets.last, set.voters.keys == [me] {
+            if settings.isAlone { return .verified }
+            // `cluster recover` has just vouched for this directory, which may well be a restored one.
+            if set.offset + 1 == restored.snapshot.end, storageEpoch ?? -1 < set.offset.value, !marker.isSet {
+                return .verified
+            }
+            // Otherwise the quorum may have grown since a backup was taken.
+            let namesOthers = settings.places.contains { $0.id != nil && $0.id != me.id }
+            if !namesOthers, !marker.isSet { return restarted }
+        }
         if marker.isSet {
             try suspect("it has not caught up since its storage was repaired or replaced")
         } else if isCopy {
@@ -50,18 +59,30 @@ struct StorageGuard {
         return marker.isSet ? .suspect : restarted
     }
 
+    /// Only a cluster that records storage epochs understands provisional votes.
+    private var endOfRestartWait: Instant {
+        turn.now.instant.adding(milliseconds: storageEpoch == nil ? 0 : settings.restartWaitMs)
+    }
+
+    /// The wait counts from the first contact with another voter, which slow DNS can delay beyond it.
+    mutating func connected(to key: ReplicaKey, _ raft: inout Raft) {
+        guard !hasMetVoter, raft.voters.contains(key) else { return }
+        hasMetVoter = true
+        raft.extendRestartWait(until: endOfRestartWait)
+    }
+
     /// Why a peer's hello casts doubt on the storage here; nil if it does not.
     func doubt(from peer: PeerHello.Details, _ raft: Raft) -> String? {
         if let recorded = peer.storageEpochs[raft.me.directory], recorded > storageEpoch ?? -1 {
             return
                 "the log directory was wiped or restored: the cluster recorded storage epoch \(recorded) for it"
         }
-        return !peer.isLogEmpty && Self.isBlank(raft) ? Self.blankReason : nil
+        return !peer.isLogEmpty && isBlank(raft) ? Self.blankReason : nil
     }
 
     /// The same for a message, since peers below `MetadataVersion.verifiedStorage` send no details.
     func doubt(from message: RaftMessage, _ raft: Raft) -> String? {
-        guard Self.isBlank(raft) else { return nil }
+        guard isBlank(raft) else { return nil }
         switch message.body {
         case .preVoteRequest(let last), .voteRequest(let last, _):
             return last.end > 0 ? Self.blankReason : nil
@@ -73,7 +94,9 @@ struct StorageGuard {
     }
 
     /// A late first start and a wiped volume look the same.
-    private static func isBlank(_ raft: Raft) -> Bool { raft.logEnd == 0 && raft.hardState.votedFor == nil }
+    private func isBlank(_ raft: Raft) -> Bool {
+        raft.logEnd == 0 && raft.hardState.votedFor == nil && !hasVoted
+    }
     private static let blankReason: String = "the metadata log is empty, and the cluster's is not"
 
     mutating func suspect(_ reason: String) throws(DiskError) {
@@ -106,6 +129,7 @@ struct StorageGuard {
 
     /// Records progress. To be called once a turn, and at `nextWake`.
     mutating func advance(_ raft: Raft) throws(DiskError) {
+        if raft.hardState.votedFor != nil { hasVoted = true }
         if raft.trust == .verified, raft.leader != nil, marker.isSet {
             try marker.set(false)
             turn.log(.info, "The metadata log has caught up.", [("log.end.offset", "\(raft.logEnd)")])

@@ -180,13 +180,15 @@ extension ControlLoop {
         for index in directories.indices {
             guard let directory = directories[index].directory else { continue }
             do throws(DiskError) {
-                for id in try directory.partitions() where id != TopicPartition.clusterMetadata {
+                // An incomplete list would make intact replicas look lost.
+                let found = try directory.disk.waitingForDescriptors { () throws(DiskError) in try directory.partitions() }
+                for id in found where id != TopicPartition.clusterMetadata {
                     if directory.isIncomplete(id) {
                         setAside(id, .zero, in: index, isDeleted: true, "it is a copy that was not finished")
                     } else if let topic = image.topic(named: id.topic), id.partition < topic.partitionCount {
                         places[id, default: []].append(index)
                     } else {
-                        let topic = try directory.topicID(of: id)
+                        let topic = try directory.disk.waitingForDescriptors { () throws(DiskError) in try directory.topicID(of: id) }
                         setAside(
                             id, topic ?? .zero, in: index,
                             isDeleted: topic.map(history.deleted.contains) ?? false,

@@ -40,6 +40,10 @@ extension Raft {
     /// The host has learned that the storage went back. A replica that has caught up since is not affected.
     package mutating func suspectStorage() { if trust != .verified { trust = .suspect } }
 
+    package mutating func extendRestartWait(until end: Instant) {
+        if case .restarted = trust { trust = .restarted(until: end) }
+    }
+
     /// A leader's commit offset covers all earlier terms once it lies in the leader's own term (§8).
     mutating func noteLeaderCommit(_ end: Offset) {
         guard trust != .verified, allegiance.catchUpGoal == nil, end <= allegiance.verified,

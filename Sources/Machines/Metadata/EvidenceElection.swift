@@ -50,7 +50,7 @@ struct EvidenceElection {
 
         let challengers = electable.filter { entry in
             !isCandidate(entry.broker) && followsUncleanElection(entry.log)
-                && isBetter(entry, than: candidate)
+                && candidates.allSatisfy { isBetter(entry, than: $0) }
                 && (!isCertain || hasCommitted(entry.log, missingFrom: candidate.log))
         }
         let best = mostComplete(challengers) ?? candidate
@@ -107,8 +107,9 @@ struct EvidenceElection {
     private func hasCommitted(_ log: LogReport, missingFrom other: LogReport) -> Bool {
         guard followsUncleanElection(log) else { return false }
         let committed = min(log.highWatermark, log.end)
-        // Without a common epoch, retention may have removed what they shared: only the high watermarks compare.
-        return committed > log.commonEnd(with: other) ?? min(other.highWatermark, other.end)
+        if let common = log.commonEnd(with: other) { return committed > common }
+        // What they shared may be older than the reported epochs, or removed by retention.
+        return committed > (other.lastEpoch > log.lastEpoch ? other.end : min(other.highWatermark, other.end))
     }
 
     /// An unclean election gave up whatever older logs hold beyond the new leader's.
