@@ -72,7 +72,7 @@ extension ControlLoop {
         directories[index].isLookedAt = false
         let available: Int64
         switch outcome {
-        case .success(let bytes): available = bytes
+        case .success(let space): (available, directories[index].space) = (space.available, space)
         case .failure(let error): return failed(disk, error)
         }
         let limits = SpaceLimits(
@@ -120,12 +120,12 @@ extension ControlLoop {
 /// Asks how much space a disk has left.
 final class SpaceLook: Work, @unchecked Sendable {
     let disk: BrokerDisk
-    private(set) var outcome: Result<Int64, DiskError>?
+    private(set) var outcome: Result<DiskSpace, DiskError>?
 
     init(_ disk: BrokerDisk) { self.disk = disk }
 
     func step() -> Bool {
-        outcome = Result { () throws(DiskError) in try disk.disk.space().available }
+        outcome = Result { () throws(DiskError) in try disk.disk.space() }
         return false
     }
 }

@@ -69,17 +69,10 @@ extension ControlLoop {
             if moves.current != nil { return }
             moves.wanted[key] = nil
             guard let partition = upkeep.partition(key), let from = directories.index(of: partition.disk), from != index,
-                var topic = running[key.topic], let source = directories[from].directory, let directory = directories[index].directory,
+                let topic = running[key.topic], let source = directories[from].directory, let directory = directories[index].directory,
                 !directories[index].isOffline, let size = partition.reader?.byteCount
             else { continue }
             let disk = directories[index].disk
-            // What it left there when it moved away goes first.
-            if directory.isIncomplete(partition.id) {
-                moves.wanted[key] = index
-                order(.retire(delayMs: 0, mayReturn: true), partition.id, &topic, in: index)
-                running[key.topic] = topic
-                return beginOrders()
-            }
             if disk.standing == .full || disk.available - size < broker.config.diskMinFreeBytes {
                 log(
                     .error, "A replica was not moved: the other log directory has no room for it.",
@@ -105,10 +98,19 @@ extension ControlLoop {
         }
         switch move.phase {
         case .copying, .finishing, .returning: return  // Abandoned.
+        case .blocked:
+            giveUpMove(move)
+            guard var topic = running[move.partition.topicID], !directories[move.index].isOffline else { return }
+            moves.wanted[move.partition.key] = move.index
+            order(.retire(delayMs: 0, mayReturn: true), move.partition.id, &topic, in: move.index)
+            running[move.partition.topicID] = topic
+            beginOrders()
         case .returned:
             if let error = move.returnFailure { failed(move.partition.disk, error) }
             // The log is not durable yet, which its next `Partition` would assume.
-            if move.returnFailure?.reason == .tooManyOpenFiles { return moves.resumesAt = now.instant.adding(milliseconds: 1000) }
+            if move.returnFailure?.isResourceShortage == true { return moves.resumesAt = now.instant.adding(milliseconds: 1000) }
+            // The failed source may still be marked incomplete, in which case the next start deletes it and needs the copy.
+            if move.returnFailure != nil, move.isCopyComplete { return giveUpMove(move) }
             abandon(move)
         case .pausing:
             broker.throttles.logDirectories.charge(move.byteCount, at: now.instant)
@@ -209,6 +211,8 @@ extension ControlLoop {
             invariantFailed("\(move.partition.id) was not released, or is gone")
         }
         let new = Partition(taking: released, log: log, of: move.partition, on: disk, writeCaching: topic.config.writeCaching)
+        // Before it is published: its high watermark assumes that the log is durable.
+        if disk.standing == .offline { _ = new.takeOffline("the log directory \(disk.disk.name) is offline") }
         move.partition.hasLeft()
         upkeep.remove(move.partition)
         upkeep.add(new, in: index, now: now)
@@ -221,7 +225,6 @@ extension ControlLoop {
         for (result, proposal) in moves.isrResponses { handleISRResponse(result, to: proposal) }
         moves.isrResponses = []
         noteFollowing(new)
-        if disk.standing == .offline { _ = new.takeOffline("the log directory \(disk.disk.name) is offline") }
         return new
     }
 

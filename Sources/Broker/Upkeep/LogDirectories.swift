@@ -28,6 +28,8 @@ struct LogDirectories: RandomAccessCollection, MutableCollection {
         var partitionCount = 0
         /// Someone asks how much space it has left.
         var isLookedAt = false
+        /// The result of the last periodic check.
+        var space: DiskSpace?
         /// Gets no new replicas (KIP-1066).
         fileprivate(set) var isCordoned = false
         /// A write found no room; until there is some again.

@@ -7,6 +7,8 @@ import Vocabulary
 
 /// A replica on its way to another log directory of this broker (KIP-113): copied while it is written to, then the rest once nobody writes.
 ///
+///     blocked                           the destination still holds the directory of an earlier move
+///        |
 ///     copying <-> pausing               for the throttle
 ///        |  \
 ///     copied  failed -> returning -> returned    the old log goes on, if the partition had stopped already
@@ -15,7 +17,7 @@ import Vocabulary
 ///
 /// Of the two logs one is marked as incomplete at any time: a start removes that one. The marks change places while nobody writes.
 final class LogMove: Work, @unchecked Sendable {
-    enum Phase { case copying, pausing, copied, finishing, done, failed(Failure), returning, returned }
+    enum Phase { case blocked, copying, pausing, copied, finishing, done, failed(Failure), returning, returned }
 
     struct Failure {
         let error: LogError
@@ -33,6 +35,8 @@ final class LogMove: Work, @unchecked Sendable {
     private(set) var released: Partition.Released?
     /// The old log's disk failed when that was to go on.
     private(set) var returnFailure: DiskError?
+    /// The copy is durable and marked complete, so the source may be marked incomplete.
+    private(set) var isCopyComplete = false
     /// Bytes copied since the control loop last looked.
     private(set) var byteCount = 0
     /// The copy's end.
@@ -109,8 +113,9 @@ final class LogMove: Work, @unchecked Sendable {
         if let log = released?.log {
             do throws(DiskError) {
                 try log.finishSyncs()
-                try log.makeDurable()
-                if source.isIncomplete(partition.id) { try source.markComplete(partition.id) }
+                // No checkpoint: indexes and snapshots need space, which the source may lack.
+                if try log.beginSync() != nil { try log.finishSyncs() }
+                if isCopyComplete { try source.markComplete(partition.id) }
             } catch {
                 returnFailure = error
             }
@@ -121,6 +126,10 @@ final class LogMove: Work, @unchecked Sendable {
     /// - Returns: whether there is more to do at once.
     private func copyMore() throws(LogError) -> Bool {
         guard let reader = released?.log.reader ?? partition.reader else { throw .stale }
+        if log == nil, directory.isIncomplete(partition.id) {
+            phase = .blocked
+            return false
+        }
         if cuts == nil { cuts = reader.cutCount }
         let bytes = try next(reader)
         guard reader.cutCount == cuts else { throw .stale }
@@ -173,6 +182,7 @@ final class LogMove: Work, @unchecked Sendable {
         try sync(log)
         try directory.checkpoints.noteInPlace([(partition.id, partition.topicID)])
         try directory.markComplete(partition.id)
+        isCopyComplete = true
         do throws(DiskError) { try source.markIncomplete(partition.id) } catch {
             phase = .failed(Failure(error: .disk(error), isOfSource: true))
             throw error

@@ -22,7 +22,7 @@ extension ControlLoop {
                 result.errorCode = ErrorCode.kafkaStorageError.rawValue
                 return result
             }
-            if let space = try? disk.disk.space() {
+            if let space = directories[index].space {
                 result.totalBytes = space.total
                 result.usableBytes = space.available
             }

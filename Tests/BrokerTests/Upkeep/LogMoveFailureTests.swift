@@ -1,0 +1,57 @@
+import CommitLog
+import Metadata
+import Ports
+import SimulatedDisk
+import Testing
+import Vocabulary
+
+@testable import Loops
+@testable import Partitions
+@testable import Upkeep
+
+struct LogMoveFailureTests {
+    private let source = SimulatedDisk(name: "source")
+    private let destination = SimulatedDisk(name: "destination")
+    private let harness: BrokerHarness
+    private let key: TopicIDPartition
+
+    /// Three records that are not fsynced yet.
+    init() throws {
+        harness = try BrokerHarness(disks: [destination, source])
+        try harness.createTopic("other")
+        try harness.createTopic("t", configs: ["write.caching": "true"])
+        _ = try harness.produce(3, to: "t")
+        key = try #require(harness.broker.topology.current().topic(named: "t")?.partition(0)).key
+    }
+
+    private var location: String? { harness.control.upkeep.partition(key)?.disk.disk.name }
+
+    private func move(to index: Int) {
+        harness.control.moves.wanted[key] = index
+        harness.settle()
+    }
+
+    @Test func `a log that returns to a full disk is fsynced`() throws {
+        source.fail(.open, with: .noSpace, times: .max)
+        move(to: 0)
+        #expect(location == "source")
+        #expect(try harness.control.upkeep.partition(key)?.withLog { log, _ in log.syncedOffset } == 3)
+    }
+
+    @Test func `the copy is kept if the source fails after it was marked incomplete`() throws {
+        source.fail(.sync, with: .io(5), times: .max)
+        move(to: 0)
+        #expect(harness.control.upkeep.partition(key)?.offlineReason != nil)
+        for disk in harness.disks { disk.crash() }
+        try harness.restart()
+        #expect(try harness.endOffset("t") == 3)
+    }
+
+    @Test func `the directory of an earlier move is removed first`() throws {
+        destination.setBytes([1], of: "t-0/00000000000000000000.log")
+        try harness.control.directories[0].directory?.markIncomplete(TopicPartition(topic: "t", partition: 0))
+        move(to: 0)
+        #expect(location == "destination")
+        #expect(try harness.endOffset("t") == 3)
+    }
+}
