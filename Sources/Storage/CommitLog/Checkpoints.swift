@@ -263,6 +263,7 @@ package final class Checkpoints: Sendable {
     ) throws(DiskError) {
         try journal.withLock { journal throws(DiskError) in
             journal.isClosed = true
+            let hasTruncations = table.withLock { $0.rows.values.contains { $0.cutAt != nil } }
             let marks = table.withLock { table in
                 for log in logs {
                     let kept = table.keepsHighWatermarks ? table.row(log.partition, log.topicID)?.marks.highWatermark : nil
@@ -275,6 +276,8 @@ package final class Checkpoints: Sendable {
                 if Self.checksum(bytes) != checksums[index] { try disk.replaceWhole(kind.fileName, bytes, directory: "") }
             }
             try MarkerFile.expectsCheckpoints.clear(on: disk)
+            // Until `markClean`, the next start replays the record journal, and only this file says which entries were truncated.
+            if hasTruncations { return }
             // Should the name come back, Kafka's files are not as they were when it was begun.
             try disk.remove(CheckpointJournal.fileName)
         }

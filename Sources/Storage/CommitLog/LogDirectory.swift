@@ -190,5 +190,6 @@ package final class LogDirectory: Sendable {
         try disk.remove(JournalReference.fileName)
         try disk.replaceWhole(
             Self.cleanMarker, Array(#"{"version":0,"brokerEpoch":-1}"#.utf8), directory: "")
+        if disk.exists(CheckpointJournal.fileName) { try disk.remove(CheckpointJournal.fileName) }
     }
 }
