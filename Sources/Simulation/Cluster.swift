@@ -215,6 +215,14 @@ package final class Cluster {
         return image.partition(id, 0)?.leader.value == Int32(host.number)
     }
 
+    func hasDeposedLeader(of place: PartitionLedger.Place) -> Bool {
+        guard let state = newestImage?.partition(place.topic, place.partition) else { return false }
+        return nodes.contains { $0.id != state.leader && $0.topology?.topic(id: place.topic)?.partition(place.partition)?.isLed == true }
+    }
+
+    /// Whether every in-sync replica knows its partition's high watermark.
+    var areHighWatermarksKnown: Bool { partitionChecker.areHighWatermarksKnown(on: nodes) }
+
     var newestImage: ClusterImage? { nodes.compactMap { $0.topology?.image }.max { $0.lastOffset < $1.lastOffset } }
 
     /// Every partition has all of its replicas, more than one, in sync on brokers that run and know of it.

@@ -131,6 +131,8 @@ package final class Simulation {
     /// Everything that Kafka's clients were promised, of every broker.
     private func auditKafka() {
         cluster.run(forMs: 500)  // Brokers bring about what the replicas have agreed on.
+        // A follower can only refuse to truncate what it knows to be committed, and consumers may read from it.
+        demand("idle followers learn the high watermark", withinMs: 30_000) { cluster.areHighWatermarksKnown }
         for client in [cluster.kafkaClients.first(where: \.isPlain), cluster.kafkaClients.first(where: \.isWorker), cluster.kafkaClients.first(where: \.isTransactor)] { client?.beginAudit() }
         demand("every broker tells Kafka's clients of everything", withinMs: 30_000) {
             cluster.kafkaClients.allSatisfy(\.isAnswered)

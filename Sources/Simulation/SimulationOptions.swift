@@ -71,6 +71,9 @@ package struct SimulationOptions: Sendable {
             // These runs are long, and their partitions must live long enough to have something to lose.
             (workload.clients, workload.pauseMs) = (min(workload.clients, 3), max(workload.pauseMs, 60))
             (workload.kafka.clients, workload.kafka.deletes) = (2, chance.once(in: 4))
+        } else if chance.once(in: 4) {
+            // Slow followers leave and rejoin the ISR all the time.
+            properties["replica.lag.time.max.ms"] = "100"
         }
     }
 
@@ -84,7 +87,7 @@ package struct SimulationOptions: Sendable {
         (workload.kafka.topics, workload.kafka.replicas) = (1, 3)
         (workload.kafka.deletes, workload.kafka.moves, workload.kafka.altersConfigs) = (false, false, false)
         (faults.gapMs, faults.durationMaxMs) = (500, 500)
-        properties["log.scrub.interval.ms"] = "3600000"
+        properties = ["log.scrub.interval.ms": "3600000"]
     }
 
     /// For the message of a failed run.
@@ -93,6 +96,6 @@ package struct SimulationOptions: Sendable {
             + (faults.kinds.isEmpty ? "none" : faults.kinds.map(\.rawValue).joined(separator: ","))
             + " every \(faults.gapMs) ms for \(faultyMs) ms, election timeout \(electionTimeoutMs) ms, snapshot after "
             + "\(snapshotBytes) bytes, latency \(network.latencyMicroseconds) us, syncs \(syncMicroseconds) us, cold reads \(coldReadPercent) %, window \(network.windowBytes) bytes"
-            + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue))"
+            + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue)), properties \(properties)"
     }
 }

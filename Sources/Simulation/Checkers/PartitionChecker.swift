@@ -76,6 +76,12 @@ struct PartitionChecker {
         !node.mayLackRecords && newest?.partitions[partition.key]?.isr.contains(node.id) == true
     }
 
+    func areHighWatermarksKnown(on nodes: [SimulatedNode]) -> Bool {
+        nodes.allSatisfy { node in
+            (node.topology.map(Self.partitions) ?? []).allSatisfy { !isInSync($0, on: node) || $0.highWatermark >= highest[$0.key] ?? 0 }
+        }
+    }
+
     func holdsOnlyCopy(_ node: SimulatedNode) -> Bool {
         highest.contains { key, committed in
             guard let state = newest?.partitions[key], state.replicas.contains(node.id) else { return false }

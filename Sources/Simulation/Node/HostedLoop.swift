@@ -110,7 +110,11 @@ final class HostedLoop {
         case .dialFailed(let id, let why):
             guard let token = dials.removeValue(forKey: id) else { return }
             logic.dialFailed(token, DialFailure(why, isRefused: why == SimulatedNetwork.refusal), now: node.moment)
-        case .closed(let id): if let connection = connections[id] { drop(connection) }
+        case .closed(let id):
+            guard let connection = connections[id] else { break }
+            // The end of the stream comes after the bytes that the peer sent before it closed.
+            while connection.broker.wantsRead, network.hasUnread(id) { read(connection) }
+            drop(connection)
         }
         settleConnections()
     }

@@ -136,7 +136,7 @@ package final class SimulatedNode {
         state = .stopping
         isUp = false
         stopDeadline = world.now.adding(milliseconds: 2000)
-        for index in loops.indices where loops[index].id != .quorum {
+        for index in loops.indices.reversed() where loops[index].id != .quorum {
             for socket in loops[index].socketIDs { network.close(socket) }
             loops[index].logic.shutdown(now: moment)
             loops[index].settle()
