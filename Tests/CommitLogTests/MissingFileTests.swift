@@ -123,6 +123,18 @@ struct MissingFileTests {
         #expect(try StoredPartition(disk).log.startOffset == 8)
     }
 
+    @Test func `truncating inside a compaction gap on a full disk is not a loss`() throws {
+        let disk = try stored(clean: true, compacts: true)
+        let stored = try StoredPartition(disk, compacts: true)
+        // The first write lowers the checkpoint, in preallocated space.
+        disk.fail(.write, with: .noSpace, after: 1, times: 100)
+        try stored.log.truncate(to: 2, now: 0)
+        disk.clearFaults()
+        try stored.checkpoint()
+        disk.crash()
+        #expect(try StoredPartition(disk, compacts: true).log.endOffset == 1)
+    }
+
     @Test func `truncation completes when file descriptors run out`() throws {
         let disk = try stored(clean: true, compacts: false)
         let stored = try StoredPartition(disk)

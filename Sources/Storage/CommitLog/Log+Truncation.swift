@@ -39,12 +39,20 @@ extension Log {
                 try disk.waitingForDescriptors { () throws(DiskError) in try cut(segment, to: newEnd, at: position) }
             }
             try endMoved(to: newEnd, now: now)
-            // Inside a gap left by compaction, only a new segment can record where the log ends.
-            if position > 0, batchesEnd < newEnd { try roll(leavingGap: true, now: now) }
+            if position > 0, batchesEnd < newEnd { try recordGap(after: batchesEnd, now: now) }
             try updateManifest()
             try disk.sync(.directory(directory))
         } catch {
             throw .disk(error)
+        }
+    }
+
+    /// Inside a gap left by compaction, only a new segment can record where the log ends. If none can be created, the log
+    /// ends with its last batch: a later checkpoint would otherwise make the gap look like a loss.
+    private func recordGap(after batchesEnd: Offset, now: Timestamp) throws(DiskError) {
+        do { try roll(leavingGap: true, now: now) } catch {
+            guard error.isResourceShortage else { throw error }
+            try endMoved(to: batchesEnd, now: now)
         }
     }
 
