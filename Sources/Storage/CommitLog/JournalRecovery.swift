@@ -134,11 +134,26 @@ package struct JournalRecovery {
         var file: FileID?
         do throws(DiskError) { file = try disk.open(path, .existing) } catch {
             guard error.reason == .notFound else { throw error }
-            if entry.position == 0 { file = try disk.open(path, .createNew) }
+            if entry.position == 0 {
+                try restoreManifest(before: entry, place)
+                file = try disk.open(path, .createNew)
+            }
         }
         dirty.insert(.directory(entry.partition.description))
         place.files[entry.segment] = .some(file)
         return file
+    }
+
+    /// A power loss that undid a log's first roll also removed its manifest. Without one, a missing first segment would
+    /// look like retention.
+    private func restoreManifest(before entry: JournalEntry, _ place: Place) throws(DiskError) {
+        let inventory = Inventory(try disk.list(entry.partition.description))
+        guard inventory.manifests.isEmpty, inventory.segments.count <= 1 else { return }
+        let first = inventory.segments.first ?? place.marks.startOffset ?? 0
+        // A roll across a gap too large for an index has no manifest.
+        guard first < entry.segment, entry.segment - first <= Int32.max else { return }
+        var manifest = ManifestFiles(disk: disk, directory: entry.partition.description)
+        try manifest.begin(at: first)
     }
 
     private mutating func isPresent(
