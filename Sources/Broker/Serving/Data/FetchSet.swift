@@ -85,6 +85,8 @@ final class FetchSet {
                 entries[slot]!.startOffset = wanted.startOffset
                 if wanted.fetchOffset < 0 { return slot }
                 entries[slot]!.isResting = false
+                // A follower that has truncated, or asks again, has ignored the last high watermark.
+                if wanted.fetchOffset <= entries[slot]!.fetchOffset { entries[slot]!.toldHighWatermark = -1 }
             }
             entries[slot]!.fetchOffset = wanted.fetchOffset
             entries[slot]!.isSuspect = wanted.isSuspect
