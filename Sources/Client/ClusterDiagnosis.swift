@@ -135,7 +135,7 @@ package struct ClusterDiagnosis {
         for id in assigned.subtracting(facts.brokers).sorted() {
             add(
                 "missing_broker", "Broker \(id) is assigned replicas but is not registered.",
-                "Run \(formatCommand) with node.id=\(id) and start that broker, "
+                "Start it if it still has its disk. Otherwise run \(formatCommand) with node.id=\(id) and start it, "
                     + "or move the replicas with 'needletail topic reassign'.")
         }
         for (id, paths) in facts.offlineDirectories.sorted(by: { $0.key < $1.key }) {

@@ -17,7 +17,7 @@ package struct OfflineRecovery {
     private static let connectMs: Int32 = 2000
 
     /// Reads the metadata log and probes the old voters. Changes no data.
-    package init(_ settings: BrokerSettings) throws(StartError) {
+    package init(_ settings: BrokerSettings, survivors: [Int32] = []) throws(StartError) {
         var config = settings.broker
         if let endpoint = config.quorum.endpoint, endpoint.host.isEmpty {
             config.quorum.endpoint = .init(
@@ -29,7 +29,9 @@ package struct OfflineRecovery {
             throw StartError(error.description)
         }
         disk = try Self.lock(settings.logDirs[0])
-        recovery = try QuorumRecovery(config: config, disk: disk, now: SystemClock.timestamp())
+        recovery = try QuorumRecovery(
+            config: config, disk: disk, survivors: survivors.map { BrokerID($0) },
+            now: SystemClock.timestamp())
         reachableVoters = try Self.requireLostMajority(recovery.plan)
     }
 

@@ -63,7 +63,8 @@ extension Lineage.Conflict {
             "The peer has the metadata history from before the cluster was recovered. To let it rejoin, \(remedy)."
         case .unrelated:
             "The peer has the same cluster id but an unrelated metadata history. Decide which history to keep; "
-                + "stop each broker that has the other one, \(remedy)."
+                + "stop each broker that has the other one, name the kept voters in its "
+                + "controller.quorum.voters, \(remedy)."
         }
     }
 }

@@ -216,7 +216,7 @@ final class PeerLinks {
         if hello.commonVersion == nil {
             return "it speaks versions \(hello.versions) of the protocol between brokers, and this broker \(PeerFrame.versions); upgrade this broker"
         }
-        if hello.clusterID != clusterID { return "it belongs to cluster \(hello.clusterID), and not to \(clusterID)" }
+        if hello.clusterID != clusterID { return "it belongs to cluster \(hello.clusterID), and not to \(clusterID); check the volumes and the --cluster-id given to format" }
         if hello.key.id == me.id, hello.key != me { return "it has this broker's node.id \(me.id), and another directory" }
         return link.key == nil || link.key == hello.key && hello.details != nil ? nil : "it says hello twice"
     }

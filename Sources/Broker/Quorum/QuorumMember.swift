@@ -2,6 +2,7 @@ import CommitLog
 import Consensus
 package import Coordination
 import DequeModule
+import HashTreeCollections
 package import Loops
 import Metadata
 package import Partitions
@@ -193,8 +194,9 @@ package final class QuorumMember {
     private func greeted(_ link: PeerLink, _ hello: PeerHello) {
         guard let greeting = links.greeted(link, hello, voters: replica.voters, lineage) else { return }
         if case .conflict(let conflict) = greeting {
-            // A broker that still has its quorum keeps serving: the recovery may have been the mistake.
-            if conflict == .superseded, replica.leader == nil { replica.stop(conflict.explanation) }
+            // A wiped founder that formatted itself as a cluster of one has nothing to lose.
+            let isEmptyTwin = replica.voters.keys == [replica.me] && hello.voters.count > 1 && state.metadata.image.topics.isEmpty
+            if conflict == .superseded || conflict == .unrelated && isEmptyTwin { replica.stop(conflict.explanation) }
             return
         }
         if let details = hello.details { replica.checkStorage(against: details) }

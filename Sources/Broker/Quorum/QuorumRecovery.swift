@@ -24,7 +24,7 @@ package struct QuorumRecovery {
         package let inSync: [TopicPartition]
         package let outOfSync: [TopicPartition]
         package let unavailable: [TopicPartition]
-        /// Registered brokers without a vote, which are assumed to have survived.
+        /// The named survivors, and the brokers without a vote, which are assumed to have survived.
         package let otherBrokers: [BrokerID]
     }
 
@@ -41,8 +41,12 @@ package struct QuorumRecovery {
 
     /// Only reads.
     ///
-    /// - Parameter disk: the first log directory.
-    package init(config: BrokerConfig, disk: any Disk, now: Timestamp) throws(StartError) {
+    /// - Parameters:
+    ///   - disk: the first log directory.
+    ///   - survivors: other voters that still have their partitions. They lose only their votes.
+    package init(config: BrokerConfig, disk: any Disk, survivors: [BrokerID] = [], now: Timestamp)
+        throws(StartError)
+    {
         guard config.quorum.mayVote else {
             throw StartError(
                 "This broker cannot vote. Set process.roles=broker,controller and a controller listener.")
@@ -66,7 +70,10 @@ package struct QuorumRecovery {
                 "\(disk.name) belongs to broker \(identity.nodeID), not to \(config.nodeID). Check log.dirs.")
         }
         let lost = stored.voters.voters.filter { $0.key.id != config.nodeID }
-        let lostIDs = lost.map(\.key.id)
+        let lostIDs = lost.map(\.key.id).filter { !survivors.contains($0) }
+        if let unknown = survivors.first(where: { image.broker($0) == nil }) {
+            throw StartError("Broker \(unknown) is not registered in this cluster. Check --survivor.")
+        }
         self.disk = disk
         self.now = now
         loss = MajorityLoss(image, lost: lostIDs)

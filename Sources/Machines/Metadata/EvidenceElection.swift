@@ -113,7 +113,8 @@ struct EvidenceElection {
     }
 
     /// An unclean election gave up whatever older logs hold beyond the new leader's.
+    /// An epoch that this cluster has not reached comes from another history.
     private func followsUncleanElection(_ log: LogReport) -> Bool {
-        state.uncleanEpoch.map { log.lastEpoch >= $0 } ?? true
+        log.lastEpoch <= state.leaderEpoch && state.uncleanEpoch.map { log.lastEpoch >= $0 } ?? true
     }
 }

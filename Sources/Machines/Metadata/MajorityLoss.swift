@@ -11,6 +11,7 @@ package struct MajorityLoss {
 
     /// The lost voters may have issued epochs and ids that this copy never saw, and logs and clients may hold them.
     private static let leaderEpochMargin: Int32 = 1_000
+    private static let leaderEpochSpread: UInt64 = 1_000_000
     private static let producerIDMargin: Int64 = 10_000_000
 
     package init(_ old: ClusterImage, lost: [BrokerID]) {
@@ -35,6 +36,14 @@ package struct MajorityLoss {
     /// The metadata to continue with. Keeping the old voters out needs `MetadataVersion.verifiedStorage`.
     package func image(historyID: UUID128) -> ClusterImage {
         var result = image
+        // Two brokers that are both recovered by mistake must not write different records under one leader epoch.
+        let spread = Int32(historyID.low % Self.leaderEpochSpread)
+        for (key, state) in image.partitions {
+            var change = PartitionChange(partitionEpoch: state.partitionEpoch + 1)
+            change.leaderEpoch = LeaderEpoch(state.leaderEpoch.value + spread)
+            if state.uncleanEpoch == state.leaderEpoch { change.uncleanEpoch = change.leaderEpoch }
+            result.apply(.partitionChanged(key, change))
+        }
         let version = max(image.metadataVersion, .verifiedStorage)
         result.apply(.featureSet(name: MetadataVersion.feature, level: version.rawValue))
         result.apply(

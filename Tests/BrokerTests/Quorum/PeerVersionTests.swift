@@ -82,8 +82,9 @@ struct PeerVersionTests {
         for recoveries: Int32 in [0, 1] {
             let other = ClusterHistory(id: UUID128(high: 8, low: 8), recoveries: recoveries)
             #expect(connect(.init(history: other, isLogEmpty: false)).connection.isClosing)
+            // Only a recovery supersedes this broker's history.
+            #expect((one.quorum.member.failureReason != nil) == (recoveries == 1))
         }
-        #expect(one.quorum.member.failureReason == nil)
     }
 
     @Test func `a storage epoch that the directory lacks makes the voter suspect`() {

@@ -1,5 +1,6 @@
 import CommitLog
 import Consensus
+import Ports
 import SimulatedDisk
 import Testing
 import Vocabulary
@@ -15,6 +16,7 @@ struct StorageGuardTests {
     init() throws {
         try open(disk).writeStorageEpoch(5)
         try disk.createDirectory(QuorumLog.directory)
+        try disk.sync(.directory(""))
     }
 
     private func open(_ disk: SimulatedDisk) throws -> LogDirectory {

@@ -12,7 +12,8 @@ struct ClusterRecover: ParsableCommand {
         discussion: """
             Run it on one stopped survivor, which becomes the only voter. It first prints what may be lost. \
             With several survivors, stop them all, run it on each without confirming, and recover only the one \
-            with the highest metadata offset. The old voters cannot rejoin with their old metadata log.
+            with the highest metadata offset, naming the others with --survivor. \
+            The old voters cannot rejoin with their old metadata log.
 
             Examples:
               needletail cluster recover broker.properties
@@ -22,6 +23,8 @@ struct ClusterRecover: ParsableCommand {
     @Argument(
         help: "The surviving broker's configuration file.", completion: .file(extensions: ["properties"]))
     var file: String
+    @Option(help: ArgumentHelp("Another voter that still has its data. May be repeated.", valueName: "id"))
+    var survivor: [Int32] = []
     @Flag(help: "Do not ask for confirmation.") var yes = false
     @Option(help: ArgumentHelp("Overrides a property of the file. May be repeated.", valueName: "name=value"))
     var override: [String] = []
@@ -29,7 +32,7 @@ struct ClusterRecover: ParsableCommand {
     func run() throws {
         do {
             let settings = try BrokerSettings(try readProperties(file, override))
-            let recovery = try OfflineRecovery(settings)
+            let recovery = try OfflineRecovery(settings, survivors: survivor)
             say(summary(of: recovery.plan, survivor: settings.nodeID) + losses(in: recovery.plan))
             for voter in recovery.reachableVoters {
                 complain(
@@ -90,7 +93,8 @@ struct ClusterRecover: ParsableCommand {
         if !plan.outOfSync.isEmpty {
             lines.append(
                 "  - \(count(plan.outOfSync.count, "partition")) whose surviving replicas were out of sync: "
-                    + "the committed records that they had not copied.")
+                    + "the committed records that they had not copied. If another voter still has its data, "
+                    + "name it with --survivor.")
             lines += byTopic(plan.outOfSync)
         }
         if !plan.unavailable.isEmpty {
