@@ -16,6 +16,12 @@ extension Office {
             try checkDuplicate(of: new)
             new.epoch = nil
             _ = try state.metadata.decide(.registerBroker(new), at: turn.now.timestamp)  // Before anything is proposed.
+            rollCall.heard(new.id)
+            if let session = brokerSession(new.id), !rollCall.isComplete(state.metadata.image, at: turn.now.instant) {
+                // Its old session must outlast those of the dead brokers. The broker retries.
+                tracker.heard(session, at: turn.now.instant)
+                return answer(asker, .notLeader)
+            }
             if let session = brokerSession(new.id) { replaceSession(session) }
             let session = createSession(ask)
             makeParents(of: BrokerZnodes.path(new.id))

@@ -25,6 +25,7 @@ final class Office {
     private var held = HeldAnswers()
     private var answers: Deque<(asker: Asker, answer: PeerAnswer)> = []
     var tracker = SessionTracker()
+    var rollCall = RollCall()
     /// Sessions that are to be closed, a few in a turn.
     var closing: Deque<ClosingSession> = []
     /// Where the last of them ended: the next are closed once that is applied.
@@ -94,6 +95,7 @@ final class Office {
         lastLook = turn.now.instant
         // Whoever lives gets a whole timeout to find the new leader.
         tracker = SessionTracker(state.coordination.sessions.values, at: turn.now.instant)
+        rollCall.begin(state.metadata.image, at: turn.now.instant)
         observers = QuorumConfig(of: state.coordination).observers
         formatIfNew()
         publishVoters()
@@ -309,6 +311,7 @@ final class Office {
     /// later on. It rests on no entry, so it waits for none.
     private func heard(_ sessions: [Int64], for asker: Asker) {
         for session in sessions { tracker.heard(session, at: turn.now.instant) }
+        for id in rollCall.unheard where brokerSession(id).map(sessions.contains) ?? true { rollCall.heard(id) }
         prove(HeldAnswers.Held(asker: asker, outcome: .fresh, index: 0))
     }
 }
