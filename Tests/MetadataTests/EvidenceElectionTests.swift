@@ -123,6 +123,31 @@ struct EvidenceElectionTests {
         #expect(try (cluster.partition("t").uncleanEpoch != nil) == hasCommittedSince)
     }
 
+    @Test func `two recoveries of one cluster use different leader epochs`() throws {
+        let cluster = try Cluster.replicated()
+        let (loss, topic) = (MajorityLoss(cluster.image, lost: [1]), try cluster.key("t").topic)
+        let epochs = [5, 900].map {
+            loss.image(historyID: UUID128(high: 5, low: $0)).partition(topic, 0)?.leaderEpoch
+        }
+        #expect(epochs[0] != epochs[1])
+    }
+
+    @Test func `a directory assignment may complete a reassignment`() throws {
+        var cluster = try Cluster.replicated()
+        try cluster.create(NewTopic(name: "one", assignments: [(0, [3])]))
+        let key = try cluster.key("one")
+        try cluster.run(
+            .setDirectories(
+                3, epoch: cluster.epoch(3), [.init(partition: key, directory: ReplicaDirectory.lost)]))
+        try cluster.run(
+            .reassignPartitions([.init(topic: "one", partition: 0, replicas: [1])], allowsFactorChange: true))
+        try cluster.run(.electLeaders(nil, unclean: true))
+        try cluster.run(
+            .setDirectories(
+                3, epoch: cluster.epoch(3), [.init(partition: key, directory: Cluster.directory(3))]))
+        #expect(try cluster.partition("one").replicas == [1])
+    }
+
     @Test func `after a majority loss the survivor commits alone, until its ISR has grown`() throws {
         var cluster = try Cluster.replicated()
         try cluster.create(NewTopic(name: "gone", assignments: [(0, [1, 2])]))

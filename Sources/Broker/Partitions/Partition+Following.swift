@@ -82,7 +82,7 @@ extension Partition {
         package let highWatermark: Offset
         /// How many of them the follower knows to be committed.
         package let committedCount: Int64
-        /// An unclean election has given them up.
+        /// An unclean election has given them up, or they come from another metadata history.
         package let isUnclean: Bool
         /// The follower kept them.
         package fileprivate(set) var isRefused = false
@@ -108,8 +108,10 @@ extension Partition {
             defer { noteChange() }
             let (start, end) = (log.startOffset, log.endOffset)
             var truncation = truncation(of: log, by: adjustment)
-            if let found = truncation, found.committedCount > 0 || found.isUnclean {
-                if keepsCommitted, !found.isUnclean, !Canary.truncatesCommitted.isChosen {
+            // After a crash the checkpointed high watermark is seconds old, so more may be committed than is known.
+            let isUnverified = keepsCommitted && !standing.withLock { $0.hasBeenInSync }
+            if let found = truncation, found.committedCount > 0 || found.isUnclean || isUnverified {
+                if keepsCommitted, found.committedCount > 0, !found.isUnclean, !Canary.truncatesCommitted.isChosen {
                     truncation?.isRefused = true
                     return .success(Adjusted(truncation: truncation, hasChanged: false, wake: 0))
                 }
@@ -126,6 +128,7 @@ extension Partition {
                 case .beginAt(let start): try log.deleteRecords(before: min(start, log.endOffset), now: now)
                 }
             } catch {
+                if log.endOffset != end { standing.withLock { $0.cut(to: log.endOffset, synced: max(log.syncedOffset, log.startOffset)) } }
                 return .failure(Self.failure(of: error, id))
             }
             let wake = standing.withLock { standing in
@@ -151,11 +154,11 @@ extension Partition {
         }
         from = max(from, log.startOffset)
         guard from < log.endOffset else { return nil }
-        let (highWatermark, uncleanEpoch) = standing.withLock { ($0.highWatermark, $0.uncleanEpoch) }
+        let (highWatermark, uncleanEpoch, leaderEpoch) = standing.withLock { ($0.highWatermark, $0.uncleanEpoch, $0.leaderEpoch) }
         let lastEpoch = log.reader.history.latestEpoch ?? .unknown
         return Truncation(
             offsets: from..<log.endOffset, highWatermark: highWatermark, committedCount: max(0, highWatermark - max(from, missingFrom)),
-            isUnclean: uncleanEpoch.map { lastEpoch < $0 } ?? false)
+            isUnclean: lastEpoch > leaderEpoch || uncleanEpoch.map { lastEpoch < $0 } ?? false)
     }
 
     /// The leader's last epoch in common may have ended here earlier than there.

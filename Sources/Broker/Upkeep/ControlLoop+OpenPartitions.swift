@@ -240,6 +240,7 @@ extension ControlLoop {
             partition = bringUp(job, outcome, in: index, history, &summary)
         } else {
             partition = offline(job, "its log directory is not there")
+            withoutDirectory.insert(partition.key)
         }
         upkeep.add(partition, in: job.directory ?? 0, now: now)
         running[job.topicID, default: topic].partitions.append(partition)

@@ -109,6 +109,13 @@ extension ControlLoop {
                 if damaged.contains(partition.key), isHere, state.leader != .none, !state.isr.contains(broker.config.nodeID) {
                     beginAnew(partition, of: &topic)
                 }
+                // An unclean election has given up the only replica's directory.
+                if state.leader == broker.config.nodeID, state.directories == [ReplicaDirectory.unassigned], state.leaderEpoch > 0,
+                    partition.offlineReason != nil, topic.beingMade[index] == nil, directories.choose(for: nil) != nil,
+                    withoutDirectory.remove(partition.key) != nil || partition.disk.standing == .offline
+                {
+                    bringUp(index, of: &topic, &assigned)
+                }
             } else if isHere, topic.beingMade[index] == nil {
                 bringUp(index, of: &topic, &assigned)
             }

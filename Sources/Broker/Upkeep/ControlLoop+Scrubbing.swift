@@ -48,6 +48,13 @@ extension ControlLoop {
 
     func ended(_ scrub: LogScrub) {
         if let (disk, error) = scrub.failure { failed(disk, error) }
+        for partition in scrub.corruptCompacted where partition.offlineReason == nil {
+            replaceCorruptLeader(partition)
+            guard partition.offlineReason != nil else { continue }
+            log(
+                .error, "A compacted log is corrupt; another replica takes over, and this one is copied again.",
+                [("topic", partition.id.topic), ("partition", String(partition.id.partition))])
+        }
         scrubbing.isPaused = true
         guard scrub.phase == .done else { return }
         scrubbing.mended += scrub.mended

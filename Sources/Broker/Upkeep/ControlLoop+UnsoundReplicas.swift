@@ -95,7 +95,9 @@ extension ControlLoop {
 
     func storageConfirmed(_ work: StorageConfirmation) {
         isConfirmingStorage = false
-        for case (let disk, let error?) in work.outcomes { failed(disk, error) }
+        for case (let disk, let error?) in work.outcomes where !error.isResourceShortage { failed(disk, error) }
+        // After a refresh nothing is left to record.
+        if storageConfirmedAt == .verifiedStorage { return }
         guard let epoch = work.epoch else {
             storageConfirmedAt = .initial
             return image.metadataVersion == .initial ? unfence() : confirmStorageIfUpgraded()
@@ -106,6 +108,14 @@ extension ControlLoop {
             storageConfirmedAt = .verifiedStorage
             unfence()
         }
+    }
+
+    func refreshStorageEpoch() {
+        guard isUp, storageConfirmedAt == .verifiedStorage, !isConfirmingStorage,
+            epochRefresh.isDue(at: now.instant, isDegraded: health.health.underReplicated > 0 || image.brokers.values.contains { $0.isFenced })
+        else { return }
+        isConfirmingStorage = true
+        begin(StorageConfirmation(directories, epoch: brokerEpoch))
     }
 
     private func unfence() {

@@ -48,7 +48,10 @@ package final class ControlLoop {
     var unsound: [UnsoundReplica] = []
     /// Replicas whose logs a start found damaged: copied anew once another broker leads.
     var damaged: Set<TopicIDPartition> = []
+    /// Replicas whose log directory was missing at the start.
+    var withoutDirectory: Set<TopicIDPartition> = []
     var logReporter: LogReporter
+    var epochRefresh = StorageEpochRefresh()
     var isConfirmingStorage = false
     /// The `metadata.version` at which the log directories were confirmed since the start.
     var storageConfirmedAt: MetadataVersion?
@@ -134,6 +137,7 @@ package final class ControlLoop {
         upkeepIfDue()
         proposeISRs()
         reportLogs()
+        refreshStorageEpoch()
         advanceMoves()
         answerDeletions()
         for work in syncQueue.takeReady(at: now.instant) { begin(work) }

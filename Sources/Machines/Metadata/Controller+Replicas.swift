@@ -108,7 +108,8 @@ extension Controller {
                 if next.lastKnownLeader == id { next.lastKnownLeader = .none }
             }
             next = next.settled(isr: isr, rules[key.topic])
-            if beginsAnew, next.leader != .none { next.directories[place] = assignment.directory }
+            // Settling may have completed a reassignment, which changes the replicas.
+            if beginsAnew, next.leader != .none, let place = next.replicas.firstIndex(of: id) { next.directories[place] = assignment.directory }
             if let change = PartitionChange(from: state, to: next) {
                 draft.add(.partitionChanged(key, change))
             }

@@ -78,7 +78,7 @@ extension PartitionState {
         } else if new.isr.isEmpty, eligible.isEmpty, before != .none, isLive(before) {
             elect(before, unclean: true)
         } else if rules.allowsUnclean || Canary.electsAnyone.isChosen, let next = replicas.first(where: isLive) ?? emptied(rules) {
-            if let place = replicas.firstIndex(of: next), directories[place] == ReplicaDirectory.emptied {
+            if let place = replicas.firstIndex(of: next), !isLive(next) {
                 new.directories[place] = ReplicaDirectory.unassigned
             }
             new.isr = []
@@ -106,6 +106,10 @@ extension PartitionState {
 
     /// The first that works and has lost everything, if there is nobody to wait for.
     private func emptied(_ rules: ElectionRules) -> BrokerID? {
+        // A sole replica is not re-created when its directory disappears, since the disk may only be unmounted.
+        if replicas.count == 1, rules.allowsEmptied, rules.version >= .verifiedStorage {
+            return replicas.first { rules.isLive($0, ReplicaDirectory.unassigned) }
+        }
         let emptied = replicas.filter { directory(on: $0) == ReplicaDirectory.emptied && rules.isLive($0, ReplicaDirectory.unassigned) }
         return rules.allowsEmptied || emptied.count == replicas.count ? emptied.first : nil
     }

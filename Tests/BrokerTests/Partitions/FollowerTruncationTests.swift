@@ -13,7 +13,7 @@ struct FollowerTruncationTests {
     private let disk = SimulatedDisk()
 
     /// A follower in epoch 5 with records of the epochs 0, 0, 3, 3, of which three are committed.
-    private func follower(uncleanEpoch: LeaderEpoch? = nil) throws -> Partition {
+    private func follower(uncleanEpoch: LeaderEpoch? = nil, isInSync: Bool = false) throws -> Partition {
         let (id, topic) = (TopicPartition(topic: "t", partition: 0), TopicID(high: 1, low: 1))
         let log = try Log.create(disk: disk, topicPartition: id, topicID: topic, config: LogConfig(), now: 0)
         for epoch: LeaderEpoch in [0, 0, 3, 3] {
@@ -27,7 +27,8 @@ struct FollowerTruncationTests {
             id: id, topicID: topic, disk: BrokerDisk(disk: disk, directoryID: .zero), log: log,
             highWatermark: 3,
             writeCaching: false)
-        var state = PartitionState(replicas: [1, 2], directories: [.zero, .zero], isr: [2], leader: 2)
+        var state = PartitionState(
+            replicas: [1, 2], directories: [.zero, .zero], isr: isInSync ? [1, 2] : [2], leader: 2)
         (state.leaderEpoch, state.uncleanEpoch) = (5, uncleanEpoch)
         _ = partition.become(state, on: 1)
         return partition
@@ -44,11 +45,12 @@ struct FollowerTruncationTests {
         #expect(partition.logEnd == 4)
     }
 
-    @Test func `uncommitted records are truncated without a copy`() throws {
-        let partition = try follower()
+    @Test(arguments: [false, true])
+    func `records above the high watermark are saved only after a restart`(isInSync: Bool) throws {
+        let partition = try follower(isInSync: isInSync)
         let truncation = try partition.adjust(.cut(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
             .truncation
-        #expect(truncation?.committedCount == 0 && truncation?.saved == nil)
+        #expect(truncation?.committedCount == 0 && (truncation?.saved == nil) == isInSync)
         #expect(partition.logEnd == 3)
     }
 

@@ -25,6 +25,8 @@ package final class LogScrub: Work, @unchecked Sendable {
     package private(set) var mended = 0
     /// Batches that no other replica could give, or that the disk does not let us read.
     package private(set) var lost = 0
+    /// Compacted logs with a corrupt batch, which only a whole new copy repairs.
+    package private(set) var corruptCompacted: [Partition] = []
     package private(set) var failure: (disk: BrokerDisk, error: DiskError)?
 
     private var waiting: [(partition: Partition, from: Offset)]
@@ -44,7 +46,7 @@ package final class LogScrub: Work, @unchecked Sendable {
     /// Somebody found records from that offset on that make no sense: they come first. Not while it runs.
     package func begin(with partition: Partition, from offset: Offset) { waiting.append((partition, offset)) }
 
-    package func goOn() { phase = .reading }
+    package func goOn() { (phase, corruptCompacted) = (.reading, []) }
 
     /// From where on another replica is to be asked: it may have deleted the batch's first records, too.
     var wantedOffset: Offset { max(damage?.offset ?? 0, partition?.reader?.startOffset ?? 0) }
@@ -92,6 +94,7 @@ package final class LogScrub: Work, @unchecked Sendable {
                     leave()
                 // Replicas compact for themselves: what another has would not fit.
                 case .damaged(_, let end) where isCompacted:
+                    corruptCompacted.append(partition)
                     lost += 1
                     segmentEnd = end
                     skipSegment()
