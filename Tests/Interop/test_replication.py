@@ -52,6 +52,7 @@ def test_deleted_records_stay_deleted_with_the_next_leader(trio):
         producer.produce("numbers", b"%d" % number, partition=0)
     assert producer.flush(15) == 0
     admin = AdminClient({"bootstrap.servers": bootstrap(trio)})
+    admin.list_topics("numbers", timeout=10)  # A client without metadata may wait for its one-second timer.
     place = TopicPartition("numbers", 0, 100)
     start = time.monotonic()
     assert admin.delete_records([place], request_timeout=10, operation_timeout=8)[place].result(15).low_watermark == 100
