@@ -215,13 +215,13 @@ package final class Cluster {
         return image.partition(id, 0)?.leader.value == Int32(host.number)
     }
 
-    func hasDeposedLeader(of place: PartitionLedger.Place) -> Bool {
+    func mayReachFormerLeader(of place: PartitionLedger.Place, at server: HostID) -> Bool {
         guard let state = newestImage?.partition(place.topic, place.partition) else { return false }
+        if !kafka.options.isBalanced { return state.leader != node(server.number).id }
         return nodes.contains { $0.id != state.leader && $0.topology?.topic(id: place.topic)?.partition(place.partition)?.isLed == true }
     }
 
-    /// Whether every in-sync replica knows its partition's high watermark.
-    var areHighWatermarksKnown: Bool { partitionChecker.areHighWatermarksKnown(on: nodes) }
+    var staleHighWatermarks: [String] { partitionChecker.staleHighWatermarks(on: nodes) }
 
     var newestImage: ClusterImage? { nodes.compactMap { $0.topology?.image }.max { $0.lastOffset < $1.lastOffset } }
 

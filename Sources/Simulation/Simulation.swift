@@ -132,7 +132,9 @@ package final class Simulation {
     private func auditKafka() {
         cluster.run(forMs: 500)  // Brokers bring about what the replicas have agreed on.
         // A follower can only refuse to truncate what it knows to be committed, and consumers may read from it.
-        demand("idle followers learn the high watermark", withinMs: 30_000) { cluster.areHighWatermarksKnown }
+        if !cluster.run(forMs: 30_000, isDone: { cluster.staleHighWatermarks.isEmpty }) {
+            world.fail("idle followers learn the high watermark", cluster.staleHighWatermarks.joined(separator: "; "))
+        }
         for client in [cluster.kafkaClients.first(where: \.isPlain), cluster.kafkaClients.first(where: \.isWorker), cluster.kafkaClients.first(where: \.isTransactor)] { client?.beginAudit() }
         demand("every broker tells Kafka's clients of everything", withinMs: 30_000) {
             cluster.kafkaClients.allSatisfy(\.isAnswered)

@@ -76,9 +76,13 @@ struct PartitionChecker {
         !node.mayLackRecords && newest?.partitions[partition.key]?.isr.contains(node.id) == true
     }
 
-    func areHighWatermarksKnown(on nodes: [SimulatedNode]) -> Bool {
-        nodes.allSatisfy { node in
-            (node.topology.map(Self.partitions) ?? []).allSatisfy { !isInSync($0, on: node) || $0.highWatermark >= highest[$0.key] ?? 0 }
+    /// Describes the in-sync replicas that do not know their partition's high watermark.
+    func staleHighWatermarks(on nodes: [SimulatedNode]) -> [String] {
+        nodes.flatMap { node in
+            (node.topology.map(Self.partitions) ?? []).compactMap { partition -> String? in
+                guard isInSync(partition, on: node), let known = highest[partition.key], partition.highWatermark < known else { return nil }
+                return "\(partition.id) has \(partition.highWatermark) of \(known) on \(partition.isLed ? "leader" : "follower") \(node.number), log end \(partition.logEnd)"
+            }
         }
     }
 

@@ -131,8 +131,8 @@ extension KafkaClient {
         request.minBytes = 1
         request.topics = [topic]
         let known = workload.ledger.end(of: place)
-        // This client sends no leader epoch (KIP-320), so a deposed leader cannot know that it lacks the offset.
-        let mayBeStale = workload.hasDeposedLeader?(place) ?? false
+        // This client sends no leader epoch (KIP-320), so a former leader answers from its own log.
+        let mayBeStale = workload.mayReachFormerLeader?(place, leader) ?? false
         ask(request, version: 13, at: leader) { reply in
             guard let answer = reply.responses.first?.partitions.first else { return then(nil) }
             if answer.errorCode == ErrorCode.offsetOutOfRange.rawValue, start <= known, !mayBeStale {

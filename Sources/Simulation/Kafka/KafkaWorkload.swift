@@ -11,8 +11,8 @@ package final class KafkaWorkload {
     var transactions = TransactionLedger()
     /// Whether that broker coordinates the group, for all that is known anywhere.
     var isCoordinator: ((HostID) -> Bool)?
-    /// Whether a broker still acts as the partition's leader although another has been elected.
-    var hasDeposedLeader: ((PartitionLedger.Place) -> Bool)?
+    /// Whether a request to that broker may be served by one that no longer leads the partition.
+    var mayReachFormerLeader: ((PartitionLedger.Place, HostID) -> Bool)?
     private var nextValue: Int64 = 1
     /// Topics as a broker told them last: whom to ask for what.
     var topics: [String: KnownTopic] = [:]

@@ -33,7 +33,7 @@ enum SimulatedBroker {
         for _ in 0..<options.workload.kafka.workers { cluster.addKafkaClient(port: kafkaPort, isWorker: true) }
         for index in 0..<options.workload.kafka.transactors { cluster.addKafkaClient(port: kafkaPort, line: Int32(index / 2)) }
         cluster.kafka.isCoordinator = { [unowned cluster] in cluster.coordinatesGroups($0) }
-        cluster.kafka.hasDeposedLeader = { [unowned cluster] in cluster.hasDeposedLeader(of: $0) }
+        cluster.kafka.mayReachFormerLeader = { [unowned cluster] in cluster.mayReachFormerLeader(of: $0, at: $1) }
         let quorumOperator = QuorumOperator(world: cluster.world, network: cluster.network, port: kafkaPort)
         cluster.quorumOperator = quorumOperator
         cluster.onReplace = { node in

@@ -60,7 +60,13 @@ struct StorageIncident {
         cluster.run(forMs: options.loadMs)
         steps.pauseKafkaClients()
         steps.require("every broker repairs itself") { cluster.isHealthy }
-        for node in [others[0], victim] { steps.halt(node, by: .stop) }
+        steps.halt(others[0], by: .stop)
+        // The metadata must not depend on the late broker.
+        let (end, running) = (cluster.committedEnd, others.dropFirst())
+        steps.require("the metadata log advances without one broker") {
+            cluster.leader != nil && running.allSatisfy { $0.probe?.committedOffset ?? 0 >= end }
+        }
+        steps.halt(victim, by: .stop)
         guard world.failure == nil else { return }
         victim.mayLackRecords = true
         damage(backups)
