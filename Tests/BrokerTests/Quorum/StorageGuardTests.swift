@@ -15,8 +15,7 @@ struct StorageGuardTests {
 
     init() throws {
         try open(disk).writeStorageEpoch(5)
-        try disk.createDirectory(QuorumLog.directory)
-        try disk.sync(.directory(""))
+        try QuorumStorage.writeBootstrap(disk: disk, voters: [])
     }
 
     private func open(_ disk: SimulatedDisk) throws -> LogDirectory {
