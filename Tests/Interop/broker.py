@@ -29,19 +29,22 @@ def own_ports() -> range:
     return range(12000 + worker * size, 12000 + (worker + 1) * size)
 
 
-def free_port() -> int:
-    """A port nobody listens on, below the ephemeral range: no outgoing connection can take it while the broker is down."""
+def free_port(count: int = 1) -> int:
+    """The first of `count` consecutive ports nobody listens on, below the ephemeral range: no outgoing connection can take
+    one while the broker is down."""
     while True:
-        port = random.choice(own_ports())
-        if port in _given:
+        first = random.choice(own_ports()[:-count])
+        ports = range(first, first + count)
+        if _given.intersection(ports):
             continue
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-                _given.add(port)
-                return port
-            except OSError:
-                continue
+        try:
+            for port in ports:
+                with socket.socket() as probe:
+                    probe.bind(("127.0.0.1", port))
+        except OSError:
+            continue
+        _given.update(ports)
+        return first
 
 
 class BrokerDied(AssertionError):

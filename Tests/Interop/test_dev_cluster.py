@@ -119,7 +119,7 @@ def test_a_cluster_starts_again_with_the_same_voters_and_no_other_number(cluster
 
 
 def test_a_broker_that_cannot_start_ends_the_cluster_and_says_why(cluster):
-    port = free_port()
+    port = free_port(3)
     with socket.socket() as squatter:
         squatter.bind(("127.0.0.1", port + 1))
         squatter.listen()
