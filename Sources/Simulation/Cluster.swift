@@ -227,7 +227,8 @@ package final class Cluster {
 
     /// Every partition has all of its replicas, more than one, in sync on brokers that run and know of it.
     var isWhole: Bool {
-        guard let image = newestImage else { return false }
+        // While all brokers are starting, their images are empty and say nothing about the logs on their disks.
+        guard let image = newestImage, image.lastOffset >= 0 else { return false }
         return nodes.allSatisfy { $0.topology?.image.lastOffset == image.lastOffset }
             && image.partitions.values.allSatisfy { $0.replicas.count > 1 && $0.isr.count == $0.replicas.count }
     }
