@@ -10,18 +10,7 @@ import Testing
     private let directory = TemporaryDirectory()
     private let ports: [UInt16]
 
-    init() throws { ports = (0..<3).map { _ in Self.freePort() } }
-
-    /// Below the ports that the system gives to outgoing connections, which other tests here make.
-    private static func freePort() -> UInt16 {
-        while true {
-            let port = UInt16.random(in: 20_000..<32_768)
-            let descriptor = nt_listen("127.0.0.1", port, 1)
-            if descriptor < 0 { continue }
-            close(descriptor)
-            return port
-        }
-    }
+    init() throws { ports = (0..<3).map { _ in TestPorts.reserve() } }
 
     private func settings(_ id: Int, voters: Int = 3, _ more: [String] = []) throws -> BrokerSettings {
         var properties = Properties()

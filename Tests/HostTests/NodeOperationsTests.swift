@@ -12,21 +12,8 @@ import Vocabulary
 @Suite(.timeLimit(.minutes(1)), .serialized) struct NodeOperationsTests {
     private let directory = TemporaryDirectory()
 
-    /// Below the ephemeral range, which other tests use for outgoing connections.
-    private func freePorts(_ count: Int) -> [UInt16] {
-        var ports: Set<UInt16> = []
-        while ports.count < count {
-            let port = UInt16.random(in: 20_000..<32_768)
-            let descriptor = nt_listen("127.0.0.1", port, 1)
-            if descriptor < 0 { continue }
-            close(descriptor)
-            ports.insert(port)
-        }
-        return ports.sorted()
-    }
-
     private func voters(_ count: Int) throws -> [BrokerSettings] {
-        let ports = freePorts(count)
+        let ports = (0..<count).map { _ in TestPorts.reserve() }
         let list = zip(1..., ports).map { "\($0)@127.0.0.1:\($1)" }.joined(separator: ",")
         let all = try zip(1..., ports).map { id, port in
             try settings(

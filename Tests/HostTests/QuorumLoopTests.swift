@@ -66,10 +66,7 @@ import Vocabulary
 
     @Test func `where nobody listens the dial fails, with the address and the reason`() throws {
         let quorum = try TestQuorum()
-        let listener = nt_listen("127.0.0.1", 0, 1)
-        let port = UInt16(nt_local_port(listener))
-        close(listener)
-        quorum.dial("127.0.0.1", port)
+        quorum.dial("127.0.0.1", TestPorts.reserve())
         #expect(
             eventually { quorum.shared.failed.withLock { $0.first } } == "7 127.0.0.1: Connection refused")
     }

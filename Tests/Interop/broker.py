@@ -1,13 +1,13 @@
 """One broker process under test: started, killed, restarted, looked at from outside."""
 
 import os
-import random
 import re
 import signal
-import socket
 import subprocess
 import time
 from pathlib import Path
+
+from ports import free_port
 
 ROOT = Path(__file__).resolve().parents[2]
 READY = re.compile(r"^needletail ready (.*)$", re.M)
@@ -16,35 +16,6 @@ READY = re.compile(r"^needletail ready (.*)$", re.M)
 def binary() -> str:
     """The program under test: `NEEDLETAIL`, or the release build."""
     return os.environ.get("NEEDLETAIL") or str(ROOT / ".build-release" / "release" / "needletail")
-
-
-_given: set[int] = set()
-
-
-def own_ports() -> range:
-    """The ports of this worker: no test beside it can take one while the broker that had it is down."""
-    count = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1))
-    worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-    size = (32000 - 12000) // count
-    return range(12000 + worker * size, 12000 + (worker + 1) * size)
-
-
-def free_port(count: int = 1) -> int:
-    """The first of `count` consecutive ports nobody listens on, below the ephemeral range: no outgoing connection can take
-    one while the broker is down."""
-    while True:
-        first = random.choice(own_ports()[:-count])
-        ports = range(first, first + count)
-        if _given.intersection(ports):
-            continue
-        try:
-            for port in ports:
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", port))
-        except OSError:
-            continue
-        _given.update(ports)
-        return first
 
 
 class BrokerDied(AssertionError):

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from broker import binary, eventually, free_port, needletail
+from ports import PortReservations
 
 READY = re.compile(r"^needletail ready (.*)$", re.M)
 
@@ -118,8 +119,9 @@ def test_a_cluster_starts_again_with_the_same_voters_and_no_other_number(cluster
     assert alone.returncode == 1 and "holds a cluster of 3" in alone.stderr
 
 
-def test_a_broker_that_cannot_start_ends_the_cluster_and_says_why(cluster):
-    port = free_port(3)
+def test_a_broker_that_cannot_start_ends_the_cluster_and_says_why(cluster, tmp_path):
+    # Outside the other tests' range, because dev also takes port + 100 and up for its controllers.
+    port = PortReservations(tmp_path / "ports", range(20000, 32000)).reserve(3)
     with socket.socket() as squatter:
         squatter.bind(("127.0.0.1", port + 1))
         squatter.listen()
