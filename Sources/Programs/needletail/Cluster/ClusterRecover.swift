@@ -34,10 +34,12 @@ struct ClusterRecover: ParsableCommand {
             let settings = try BrokerSettings(try readProperties(file, override))
             let recovery = try OfflineRecovery(settings, survivors: survivor)
             say(summary(of: recovery.plan, survivor: settings.nodeID) + losses(in: recovery.plan))
+            try requireNoPossibleQuorum(recovery)
             for voter in recovery.reachableVoters {
                 complain(
-                    "warning: voter \(voter.id) accepts connections at \(voter.host):\(voter.port). If it has its data, "
-                        + "starting this broker may restore the quorum without loss. Otherwise stop it.")
+                    "warning: voter \(voter.id) accepts connections at \(voter.host):\(voter.port). Stop it. "
+                        + "If it was recovered already, recovering this broker too splits the cluster in two."
+                )
             }
             if !yes { try confirm() }
             try recovery.apply()
@@ -47,6 +49,17 @@ struct ClusterRecover: ParsableCommand {
         } catch let error as StartError {
             throw Failure.failed(error.description)
         }
+    }
+
+    /// A warning would come too late with `--yes`.
+    private func requireNoPossibleQuorum(_ recovery: OfflineRecovery) throws {
+        let (plan, running) = (recovery.plan, recovery.reachableVoters)
+        guard plan.wasVoter, !running.isEmpty, running.count + 1 > plan.voterCount / 2 else { return }
+        let names = running.map { "\($0.id)@\($0.host):\($0.port)" }.joined(separator: ", ")
+        throw Failure.failed(
+            "nothing was changed: this broker and the running voters (\(names)) are a majority. "
+                + "If they have their data, or one was recovered already, start this broker instead. "
+                + "If they have lost their data, stop them and run this command again.")
     }
 
     private func confirm() throws {
@@ -70,6 +83,9 @@ struct ClusterRecover: ParsableCommand {
             "Recovery makes broker \(survivor) the only voter of cluster \(plan.clusterID).",
             "Voters to remove: \(voters.isEmpty ? "none" : voters.joined(separator: ", ")).",
         ]
+        if plan.wasVoter, plan.lostVoters.isEmpty {
+            lines.append("This broker is already the only voter. It needs no recovery if it starts.")
+        }
         if !plan.wasVoter {
             lines.append("This broker was not a voter. Prefer a surviving voter if there is one.")
         }
