@@ -136,7 +136,7 @@ package struct ClusterDiagnosis {
             add(
                 "missing_broker", "Broker \(id) is assigned replicas but is not registered.",
                 "Start it if it still has its disk. Otherwise run \(formatCommand) with node.id=\(id) and start it, "
-                    + "or move the replicas with 'needletail topic reassign'.")
+                    + "or move the replicas with 'needletail cluster drain \(id)'.")
         }
         for (id, paths) in facts.offlineDirectories.sorted(by: { $0.key < $1.key }) {
             for path in paths {

@@ -44,7 +44,11 @@ struct ClusterDrain: ParsableCommand {
     func run() throws {
         let session = AdminSession(connection)
         let cluster = try ClusterSurvey(session)
-        guard let broker = cluster.brokers.first(where: { $0.brokerId == id }) else { throw Failure.failed("there is no broker \(id)") }
+        let broker = cluster.brokers.first { $0.brokerId == id }
+        // An unregistered broker can still be assigned replicas.
+        guard broker != nil || !session.view.partitions(where: { $0.replicas.contains(id) }).isEmpty else {
+            throw Failure.failed("there is no broker \(id)")
+        }
         let plan = BalancePlan(brokers: cluster.candidates(leaving: id), partitions: cluster.partitions, evensOut: false)
         if let stuck = plan.stuck.first {
             throw Failure.failed(
@@ -54,13 +58,14 @@ struct ClusterDrain: ParsableCommand {
         }
         if moves.dryRun { return try MoveRun(session, cluster, moves, connection).carryOut(plan.moves) }
         // One that is away gets nothing new as it is.
-        if !broker.isFenced { try session.cordon(id, undo: false) }
+        if broker?.isFenced == false { try session.cordon(id, undo: false) }
         let run = MoveRun(session, cluster, moves, connection)
         try run.carryOut(plan.moves)
         // What an earlier run began, and what was made there before it was cordoned.
         try run.finishOpenMoves(from: id)
         let rest = try ClusterSurvey(session).partitions.count { $0.replicas.contains(BrokerID(id)) }
         if rest > 0 { throw Failure.failed("broker \(id) got \(count(rest, "partition")) meanwhile; give the command again") }
+        if broker == nil { return print("broker \(id) holds no partitions any more") }
         print("broker \(id) holds no partitions any more; once it is stopped for good, 'needletail cluster unregister \(id)' has the others forget it")
     }
 }
@@ -93,7 +98,7 @@ struct ClusterUnregister: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unregister", abstract: "Forget a broker that will not come back.",
         discussion: """
-            One that was drained and stopped: it is not counted as missing any more. One that runs registers again by itself.
+            Drain and stop the broker first. Replicas that are still assigned to it stay assigned, with a warning.
             Its vote in the quorum is removed too, even if the broker is not registered.
 
             Example:
@@ -109,6 +114,7 @@ struct ClusterUnregister: ParsableCommand {
         let voter = try QuorumView(session).partition.voter(id)
         let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
         if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) runs; stop it first") }
+        let view = try asking { try session.refresh(topics: nil) }
         var request = UnregisterBrokerRequest()
         request.brokerId = id
         let response = try asking { try session.call(request, to: .any) }
@@ -117,10 +123,33 @@ struct ClusterUnregister: ParsableCommand {
             throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))")
         }
         print("broker \(id) is forgotten")
+        warnOfRemainingReplicas(in: view)
         guard let voter else { return }
         // The controller may not have finished removing the vote, and one of an older release leaves it.
         try session.removeVoter(id, directory: voter.replicaDirectoryId, mayBeGone: true, timeoutMs: connection.requestTimeout)
         print("broker \(id) has no vote any more")
+    }
+
+    private func warnOfRemainingReplicas(in view: ClusterView) {
+        let assigned = view.partitions { $0.replicas.contains(id) }
+        if assigned.isEmpty { return }
+        complain(
+            "warning: broker \(id) is still assigned \(count(assigned.count, "replica")). "
+                + "Run 'needletail cluster drain \(id)', or start a broker with node.id=\(id).")
+        // Includes a partition whose other replicas are stale, or are the empty targets of a reassignment.
+        let offline = assigned.filter { view[$0]?.leader == BrokerID.none }
+        if offline.isEmpty { return }
+        complain(
+            "warning: broker \(id) may hold the only replica with all records of \(count(offline.count, "offline partition")): "
+                + "\(abbreviated(offline)). To keep the records, start it on its old disk and drain it.")
+    }
+}
+
+extension ClusterView {
+    fileprivate func partitions(where matches: (Partition) -> Bool) -> [TopicPartition] {
+        topics.flatMap { name, topic in
+            topic.partitions.indices.filter { matches(topic.partitions[$0]) }.map { TopicPartition(topic: name, partition: Int32($0)) }
+        }
     }
 }
 

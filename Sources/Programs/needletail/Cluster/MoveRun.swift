@@ -49,7 +49,14 @@ struct MoveRun {
     }
 
     private func move(_ moves: [BalancePlan.Move], _ bytes: Int64) throws {
-        var waiting = moves[...]
+        // Leaderless partitions go last, or they could fill every slot and block the others.
+        let view = session.view
+        let isLeaderless = { (move: BalancePlan.Move) in
+            view[TopicPartition(topic: move.name.topic, partition: move.name.partition)]?.leader == BrokerID.none
+        }
+        var waiting = ArraySlice(moves.filter { !isLeaderless($0) } + moves.filter(isLeaderless))
+        var warning = StalledMoveWarning()
+        var reported: Int?
         var underWay: [PartitionName: BalancePlan.Move] = [:]
         var moved: Int64 = 0
         while !waiting.isEmpty || !underWay.isEmpty {
@@ -57,22 +64,25 @@ struct MoveRun {
             waiting = waiting.dropFirst(next.count)
             try begin(Array(next))
             for move in next { underWay[move.name] = move }
-            let open = try stillMoving()
+            let open = try stillMoving(&warning)
             for (name, move) in underWay where !open.contains(name) {
                 underWay[name] = nil
                 moved += move.bytes
             }
             let done = moves.count - waiting.count - underWay.count
-            complain("\(done) of \(count(moves.count, "partition")) moved, \(size(moved)) of \(size(bytes))")
+            if done != reported { complain("\(done) of \(count(moves.count, "partition")) moved, \(size(moved)) of \(size(bytes))") }
+            reported = done
             if !underWay.isEmpty { usleep(500_000) }
         }
     }
 
     /// Waits until nothing is leaving the broker any more.
     func finishOpenMoves(from id: Int32) throws {
+        var warning = StalledMoveWarning()
         while true {
             let response = try asking { try session.call(AdminRequests.listReassignments()) }
             if !response.topics.flatMap(\.partitions).contains(where: { $0.removingReplicas.contains(id) }) { return }
+            try warning.check(response, session)
             usleep(500_000)
         }
     }
@@ -89,8 +99,9 @@ struct MoveRun {
         }
     }
 
-    private func stillMoving() throws -> Set<PartitionName> {
+    private func stillMoving(_ warning: inout StalledMoveWarning) throws -> Set<PartitionName> {
         let response = try asking { try session.call(AdminRequests.listReassignments()) }
+        try warning.check(response, session)
         return Set(response.topics.flatMap { topic in topic.partitions.map { PartitionName(topic: topic.name, partition: $0.partitionIndex) } })
     }
 

@@ -55,6 +55,7 @@ struct TopicReassign: ParsableCommand {
     private func waitUntilDone(_ session: AdminSession, _ chosen: [Int32]) throws {
         let wanted = replicas.flatMap(ids).map(Set.init)
         var looks = 0
+        var warning = StalledMoveWarning()
         while true {
             let response = try asking { try session.call(AdminRequests.listReassignments(name, chosen)) }
             if response.topics.isEmpty {
@@ -64,6 +65,7 @@ struct TopicReassign: ParsableCommand {
                 // Somebody else may have moved them on.
                 if isShown || looks > 40 { return }
             }
+            try warning.check(response, session)
             usleep(50_000)
         }
     }
@@ -74,6 +76,7 @@ struct TopicElect: ParsableCommand {
         commandName: "elect", abstract: "Have the first replica of each partition lead again.",
         discussion: """
             After a broker was away, others lead what it led before. Partitions whose first replica is not in sync stay as they are.
+            The exit code is 1 if an election fails for any other reason, as when --unclean finds no running replica.
 
             Examples:
               needletail topic elect
@@ -94,11 +97,15 @@ struct TopicElect: ParsableCommand {
         }
         let request = AdminRequests.elect(wanted.map { ($0, view.topics[$0]!.partitions.count) }, unclean: unclean)
         let response = try asking { try session.call(request) }
+        guard response.errorCode == 0 else { throw Failure.failed("\(ClientError.broker(.of(response.errorCode), nil))") }
         let answers = response.replicaElectionResults.flatMap { topic in topic.partitionResult.map { (topic.topic, $0) } }
         let elected = answers.filter { $0.1.errorCode == 0 }
         for (topic, answer) in answers where answer.errorCode != 0 && ErrorCode.of(answer.errorCode) != .electionNotNeeded {
             complain("\(topic)-\(answer.partitionId): \(ClientError.broker(.of(answer.errorCode), answer.errorMessage))")
         }
         print("\(count(elected.count, "partition")) got another leader")
+        // Skipping a preferred replica that is out of sync is documented behavior, though Kafka's tool fails on it.
+        let expected: [ErrorCode] = [.none, .electionNotNeeded, .preferredLeaderNotAvailable]
+        if answers.contains(where: { !expected.contains(.of($0.1.errorCode)) }) { throw ExitCode.failure }
     }
 }

@@ -1,0 +1,35 @@
+import Client
+import Messages
+import Vocabulary
+
+/// Explains why a command keeps waiting: a partition without a leader cannot be copied.
+struct StalledMoveWarning {
+    private var reported: Set<TopicPartition> = []
+    private var nextCheck = now()
+
+    private static let intervalMs: Int64 = 2000
+
+    /// Warns once for each partition.
+    mutating func check(_ reassignments: ListPartitionReassignmentsResponse, _ session: AdminSession) throws {
+        guard !reassignments.topics.isEmpty, now() >= nextCheck else { return }
+        nextCheck = now().adding(milliseconds: Self.intervalMs)
+        let view = try asking { try session.refresh(topics: reassignments.topics.map(\.name)) }
+        let moving = reassignments.topics.flatMap { topic in
+            topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partitionIndex) }
+        }
+        let stalled = moving.filter { view[$0]?.leader == BrokerID.none && !reported.contains($0) }
+        if stalled.isEmpty { return }
+        reported.formUnion(stalled)
+        complain(
+            "warning: \(count(stalled.count, "partition")) cannot move without a leader: \(abbreviated(stalled)). "
+                + "Start a broker that has the records, or accept their loss with "
+                + "'needletail topic elect TOPIC --unclean'.")
+    }
+}
+
+/// The first few partitions, for a one-line message.
+func abbreviated(_ partitions: [TopicPartition]) -> String {
+    let shown = partitions.sorted { ($0.topic, $0.partition) < ($1.topic, $1.partition) }.prefix(10)
+    let names = shown.map { "\($0.topic)-\($0.partition)" }.joined(separator: ", ")
+    return shown.count < partitions.count ? "\(names) and \(partitions.count - shown.count) more" : names
+}
