@@ -41,11 +41,9 @@ struct AlterPartitionsTests {
         #expect(grown.state?.partitionEpoch == 2)
     }
 
-    @Test func `an ISR that is as it was is granted and makes no record`() throws {
+    @Test func `an unchanged ISR is granted with a new partition epoch`() throws {
         var cluster = try cluster()
-        let length = cluster.log.count
-        #expect(try propose(&cluster, [(1, -1), (2, -1), (3, -1)]).error == .none)
-        #expect(cluster.log.count == length)
+        #expect(try propose(&cluster, [(1, -1), (2, -1), (3, -1)]).state?.partitionEpoch == 1)
     }
 
     @Test func `old and foreign knowledge is refused`() throws {

@@ -109,7 +109,7 @@ extension Partition {
             return step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
         }
 
-        /// Completes a proposal that was granted without a new partition epoch. Other grants take effect in `become`.
+        /// Completes a proposal that an older controller granted without a new partition epoch. Other grants take effect in `become`.
         mutating func granted(_ proposal: PartitionProposal, _ state: PartitionState) -> UInt64 {
             guard state.partitionEpoch == partitionEpoch, complete(proposal) else { return 0 }
             return applyISR(of: state)

@@ -74,14 +74,41 @@ extension ControlLoop {
         if isrProposals.isEmpty { return }
         let proposals = isrProposals
         isrProposals = []
+        alterPartitions(proposals) { [unowned self] results, wasRetried in
+            var unsettled: [PartitionProposal] = []
+            for (proposal, result) in zip(proposals, results) {
+                if wasRetried, result.error == .ineligibleReplica { unsettled.append(proposal) } else { handleISRResponse(result, to: proposal) }
+            }
+            withdraw(unsettled)
+        }
+    }
+
+    /// An earlier attempt can still arrive on an old connection, and be granted once the follower is eligible. Proposing the ISR
+    /// without the new members bumps the partition epoch, which rules that out. Until then they hold back the high watermark.
+    private func withdraw(_ proposals: [PartitionProposal]) {
+        if proposals.isEmpty { return }
+        let withdrawals = proposals.map { proposal in
+            let current = image.partition(proposal.partition.topic, proposal.partition.partition)?.isr ?? []
+            var withdrawal = proposal
+            withdrawal.isr = proposal.isr.filter { current.contains($0.broker) }.map { ($0.broker, -1) }
+            return withdrawal
+        }
+        alterPartitions(withdrawals) { [unowned self] results, _ in
+            for (proposal, result) in zip(proposals, results) { handleISRResponse(result, to: proposal) }
+        }
+    }
+
+    /// - Parameter finish: gets one result per proposal, in order.
+    private func alterPartitions(
+        _ proposals: [PartitionProposal], isRetry: Bool = false, finish: @escaping ([PartitionResult], _ wasRetried: Bool) -> Void
+    ) {
         let epoch = brokerEpoch
         submit(.alterPartitions(broker.config.nodeID, epoch: epoch, proposals)) { [unowned self] outcome in
             switch outcome {
-            // The controller returns one result per proposal, in order.
-            case .done(.partitionsAltered(let results)): for (proposal, result) in zip(proposals, results) { handleISRResponse(result, to: proposal) }
+            case .done(.partitionsAltered(let results)): finish(results, isRetry)
             // It may have been granted, and nobody could say so: until that is known those who were to join are waited for.
             case .refused(let error) where error.code == QuorumNews.noLeader.code && epoch == brokerEpoch && !isStopped:
-                isrProposals += proposals
+                alterPartitions(proposals, isRetry: true, finish: finish)
             default: break  // This broker has registered anew since, or is done for: its partitions get another part.
             }
         }

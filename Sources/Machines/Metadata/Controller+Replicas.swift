@@ -24,9 +24,9 @@ extension Controller {
             var next = state
             next.recovery = proposal.recovery
             next = next.settled(isr: proposal.isr.map(\.broker), rules[key.topic])
-            if let change = PartitionChange(from: state, to: next) {
-                draft.add(.partitionChanged(key, change))
-            }
+            // Even an unchanged ISR gets a new partition epoch: that is how a leader withdraws a proposal still in transit.
+            let change = PartitionChange(from: state, to: next) ?? PartitionChange(partitionEpoch: state.partitionEpoch + 1)
+            draft.add(.partitionChanged(key, change))
             return PartitionResult(partition: key, state: draft.image.partitions[key])
         }
         return MetadataDecision(records: draft.records, reply: .partitionsAltered(results), isAtomic: false)

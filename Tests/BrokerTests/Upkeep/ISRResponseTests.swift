@@ -93,6 +93,25 @@ struct ISRResponseTests {
         #expect(partition.highWatermark == 1)
     }
 
+    @Test(arguments: [false, true])
+    func `a refused retry holds the high watermark until the first attempt is settled`(isGranted: Bool) throws
+    {
+        let first = try propose(2)
+        harness.control.deliver(
+            .quorum(.commandEnded(id: first, .failure(QuorumNews.noLeader))), now: harness.now)
+        respond(to: try nextRequest(), .ineligibleReplica)
+        try append()
+        #expect(partition.highWatermark == 0, "the first attempt may still reach the controller")
+        let withdrawal = try nextRequest()
+        if isGranted {
+            respond(to: withdrawal, .invalidUpdateVersion)
+            commit(state(11, isr: [1, 2]))
+        } else {
+            respond(to: withdrawal, state: state(11, isr: [1]))
+        }
+        #expect(partition.highWatermark == (isGranted ? 0 : 1))
+    }
+
     @Test func `without matching, the high watermark passes the joining follower`() async {
         await #expect(processExitsWith: .success) {
             Canary.choose(.acceptsStaleISRResponse)
