@@ -10,12 +10,15 @@ package struct FollowerReport: Equatable, Sendable {
     package var start: Offset
     /// Of its process (KIP-903); -1: not told.
     package var brokerEpoch: Int64
+    /// Its broker is neither fenced nor shutting down.
+    package var isBrokerActive: Bool
 
-    package init(end: Offset, durable: Offset, start: Offset = 0, brokerEpoch: Int64 = -1) {
+    package init(end: Offset, durable: Offset, start: Offset = 0, brokerEpoch: Int64 = -1, isBrokerActive: Bool = true) {
         self.end = end
         self.durable = durable
         self.start = start
         self.brokerEpoch = brokerEpoch
+        self.isBrokerActive = isBrokerActive
     }
 }
 
@@ -67,7 +70,8 @@ package struct LeaderReplica: Sendable {
     private struct Follower {
         let id: BrokerID
         var report = FollowerReport(end: 0, durable: 0)
-        var standing = Standing.out
+        var standing = Standing.out { didSet { if standing != .out { pace.reset() } } }
+        var pace = CatchUpPace()
         /// Since when it is known to lack records that end there.
         var behind: (since: Instant, end: Offset)?
     }
@@ -82,6 +86,8 @@ package struct LeaderReplica: Sendable {
     private var inSyncLimit = Int.max
     private var followers: [Follower] = []  // Sorted by id, so that effects come in one order.
     private var isProposing = false
+    /// The last proposal added a follower and was refused.
+    private var wasExpansionRefused = false
     /// Not before that: the controller has just refused.
     private var proposesFrom = Instant(nanoseconds: 0)
     /// Longer each time: what it refuses for, a full disk, may last.
@@ -116,10 +122,13 @@ package struct LeaderReplica: Sendable {
             committed(ids, isr)
         case .refused(let now):
             isProposing = false
+            wasExpansionRefused = followers.contains { $0.standing == .joining }
             proposesFrom = now.adding(milliseconds: pauseMs)
             pauseMs = min(2 * pauseMs, Self.pauseMaxMs)
             for i in followers.indices where followers[i].standing == .joining { followers[i].standing = .out }
-        case .looked(let now, let lagMaxMs): return looked(at: now, lagMaxMs)
+        case .looked(let now, let lagMaxMs):
+            for i in followers.indices { followers[i].pace.expire(at: now) }
+            return looked(at: now, lagMaxMs) + advanceHighWatermark()
         case .startMoved(let start):
             if start > highWatermark {
                 invariant(start <= endOffset, "log start \(start) behind the log end \(endOffset)")
@@ -134,6 +143,7 @@ package struct LeaderReplica: Sendable {
 
     private mutating func committed(_ ids: [BrokerID], _ isr: [BrokerID]) {
         isProposing = false
+        wasExpansionRefused = false
         pauseMs = Self.pauseMinMs
         followers = ids.sorted().map { id in
             var follower = followers.first { $0.id == id } ?? Follower(id: id)
@@ -146,6 +156,11 @@ package struct LeaderReplica: Sendable {
         guard let i = followers.firstIndex(where: { $0.id == id }) else { return [] }  // Moved away.
         followers[i].report = report
         if let behind = followers[i].behind, position(of: followers[i]) >= behind.end { followers[i].behind = nil }
+        if followers[i].standing == .out, report.isBrokerActive, mayPropose(at: now) {
+            followers[i].pace.note(position: position(of: followers[i]), logEnd: endOffset, at: now)
+        } else {
+            followers[i].pace.reset()
+        }
         guard joins(followers[i]), mayPropose(at: now) else { return advanceHighWatermark() }
         followers[i].standing = .joining
         return advanceHighWatermark() + propose(followers.filter { $0.standing != .out })
@@ -164,6 +179,10 @@ package struct LeaderReplica: Sendable {
             } else {
                 followers[i].behind = (now, endOffset)
             }
+        }
+        // An ineligible follower would otherwise be part of every proposal, and the ISR could never shrink.
+        if wasExpansionRefused, !isProposing, !late.isEmpty {
+            return propose(followers.filter { $0.standing == .inSync && !late.contains($0.id) })
         }
         // One that has caught up and has nothing new to report would not be heard again.
         let coming = followers.indices.filter { followers[$0].standing == .out && joins(followers[$0]) }
@@ -186,7 +205,7 @@ package struct LeaderReplica: Sendable {
     private func isLagging(_ follower: Follower) -> Bool { position(of: follower) < endOffset }
 
     /// One that is in sync lacks records, or one that has them all is not: it is to be looked at again, since time alone may change that.
-    package var isUnsettled: Bool { followers.contains { $0.standing == .inSync ? isLagging($0) : joins($0) } }
+    package var isUnsettled: Bool { followers.contains { $0.standing == .inSync ? isLagging($0) : joins($0) || $0.pace.isAwaited } }
 
     /// How many records the slowest follower lacks.
     package var lagMax: Int64 { followers.map { max(0, endOffset - $0.report.end) }.max() ?? 0 }
@@ -217,7 +236,7 @@ package struct LeaderReplica: Sendable {
         guard inSyncCount >= requiredInSync(inSyncMin) else { return [] }
         var lowest = writeCaching ? endOffset : durableOffset
         let counts = { (standing: Standing) in standing == .inSync || standing == .joining && !Canary.passesJoining.isChosen }
-        for follower in followers where counts(follower.standing) { lowest = min(lowest, position(of: follower)) }
+        for follower in followers where counts(follower.standing) || follower.pace.isAwaited { lowest = min(lowest, position(of: follower)) }
         guard lowest > highWatermark else { return [] }
         invariant(lowest <= endOffset, "high watermark \(lowest) above the log end \(endOffset)")
         highWatermark = lowest

@@ -37,12 +37,12 @@ extension Partition {
     }
 
     /// Looks whether a replica has been behind for too long.
-    /// - Returns: who should be in sync now, if that changes; and whether time alone may change it later.
-    package func lookForLaggards(at now: Instant, lagMaxMs: Int64) -> (proposal: PartitionProposal?, isDueAgain: Bool) {
+    /// - Returns: who should be in sync now, if that changes; whether time alone may change it later; and the loops to wake.
+    package func lookForLaggards(at now: Instant, lagMaxMs: Int64) -> (proposal: PartitionProposal?, isDueAgain: Bool, wake: UInt64) {
         standing.withLock { standing in
-            guard standing.isUnsettled else { return (nil, false) }
-            _ = standing.step(.looked(at: now, lagMaxMs: lagMaxMs))
-            return (standing.takeProposal(key), true)
+            guard standing.isUnsettled else { return (nil, false, 0) }
+            let wake = standing.step(.looked(at: now, lagMaxMs: lagMaxMs))
+            return (standing.takeProposal(key), true, wake)
         }
     }
 

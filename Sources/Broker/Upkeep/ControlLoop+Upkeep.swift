@@ -60,6 +60,7 @@ extension ControlLoop {
     private func ended(_ round: UpkeepRound) {
         for sync in round.syncs { emit(.sync(sync)) }
         isrProposals += round.proposals
+        for (partition, loops) in round.advanced { wake(loops, for: partition) }
         for (partition, segments, start, loops) in round.deletions {
             wake(loops, for: partition)
             log(

@@ -41,6 +41,8 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private(set) var syncs: [SyncRequest] = []
     /// Replicas that have been behind for too long are not in sync.
     private(set) var proposals: [PartitionProposal] = []
+    /// Partitions whose high watermark no longer waits for a follower.
+    private(set) var advanced: [(partition: Partition, wake: UInt64)] = []
     private(set) var failure: DiskError?
 
     /// Logs visited in one step.
@@ -144,8 +146,9 @@ final class UpkeepRound: Work, @unchecked Sendable {
             LogSight(log, highWatermark: highWatermark, isDurable: isDurable, now: time)
         }
         sights.append((partition, sight))
-        let (proposal, isDueAgain) = partition.lookForLaggards(at: instant, lagMaxMs: lagMaxMs)
+        let (proposal, isDueAgain, wake) = partition.lookForLaggards(at: instant, lagMaxMs: lagMaxMs)
         if let proposal { proposals.append(proposal) }
+        if wake != 0 { advanced.append((partition, wake)) }
         // Its high watermark may move without a word.
         let isOpen = sight.map { $0.openTransaction != nil || $0.isUncommitted } ?? false
         if isDueAgain || partition.replicaLag > 0 || isOpen { partition.noteChange() }

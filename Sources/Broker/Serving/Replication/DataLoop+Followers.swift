@@ -13,7 +13,7 @@ extension DataLoop {
         let reports = wait.set.takeReports()
         // Of a process that is no more, or not told in our way: it may read, and is not counted on.
         guard wait.connection.client.isFromPeer else { return }
-        guard replicaEpoch >= 0, replicaEpoch == topology.image.brokers[follower]?.epoch else {
+        guard replicaEpoch >= 0, let registration = topology.image.brokers[follower], replicaEpoch == registration.epoch else {
             if replicaEpoch >= 0 { for slot in reports { wait.set.reportAgain(slot) } }
             return
         }
@@ -25,8 +25,10 @@ extension DataLoop {
                 emit(.post(.control(.suspected(partition, from: entry.fetchOffset))))
             }
             let heard = partition.heard(
-                FollowerReport(end: entry.fetchOffset, durable: durable, start: entry.startOffset, brokerEpoch: replicaEpoch), of: follower,
-                currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.lastFetchedEpoch, at: now.instant)
+                FollowerReport(
+                    end: entry.fetchOffset, durable: durable, start: entry.startOffset, brokerEpoch: replicaEpoch,
+                    isBrokerActive: registration.isActive),
+                of: follower, currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.lastFetchedEpoch, at: now.instant)
             if let proposal = heard.proposal { emit(.post(.control(.isrProposed(proposal)))) }
             if heard.isDueAgain { wait.set.reportAgain(slot) }
             wake(heard.wake, for: partition)
