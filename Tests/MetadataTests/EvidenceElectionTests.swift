@@ -133,19 +133,21 @@ struct EvidenceElectionTests {
     }
 
     @Test func `a directory assignment may complete a reassignment`() throws {
-        var cluster = try Cluster.replicated()
-        try cluster.create(NewTopic(name: "one", assignments: [(0, [3])]))
-        let key = try cluster.key("one")
+        var cluster = try Cluster.replicated([("unclean.leader.election.enable", "true")])
+        let key = try cluster.key("t")
+        try cluster.run(
+            .reassignPartitions([.init(topic: "t", partition: 0, replicas: [3])], allowsFactorChange: true))
         try cluster.run(
             .setDirectories(
                 3, epoch: cluster.epoch(3), [.init(partition: key, directory: ReplicaDirectory.lost)]))
         try cluster.run(
-            .reassignPartitions([.init(topic: "one", partition: 0, replicas: [1])], allowsFactorChange: true))
-        try cluster.run(.electLeaders(nil, unclean: true))
+            .reassignPartitions([.init(topic: "t", partition: 0, replicas: [1])], allowsFactorChange: true))
+        for time: Int64 in [0, 5000] { try cluster.report(1, [:], atMs: time) }
+        #expect(try cluster.partition("t").isMoving)
         try cluster.run(
             .setDirectories(
                 3, epoch: cluster.epoch(3), [.init(partition: key, directory: Cluster.directory(3))]))
-        #expect(try cluster.partition("one").replicas == [1])
+        #expect(try cluster.partition("t").replicas == [1])
     }
 
     @Test func `after a majority loss the survivor commits alone, until its ISR has grown`() throws {

@@ -6,7 +6,7 @@ import Vocabulary
 struct MetadataVersionTests {
     private func update(to level: Int16) -> MetadataCommand {
         .updateFeatures(
-            [FeatureUpdate(name: "metadata.version", level: level, allowsDowngrade: true)],
+            [FeatureUpdate(name: "metadata.version", level: level, allowsDowngrade: level < 2)],
             validateOnly: false)
     }
 

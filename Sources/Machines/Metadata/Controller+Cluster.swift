@@ -44,6 +44,13 @@ extension Controller {
                         "Invalid update version \(update.level) for feature \(update.name). Can't downgrade the version of this feature "
                             + "without setting the upgrade type to either safe or unsafe downgrade.")
                 }
+                // Finalizing cannot be undone, so a request to downgrade must never do it.
+                if update.name == MetadataVersion.feature, update.allowsDowngrade, !decision.records.isEmpty {
+                    throw MetadataError(
+                        .invalidUpdateVersion,
+                        "Invalid update version \(update.level) for feature \(update.name). A downgrade cannot raise the level; "
+                            + "request an upgrade.")
+                }
                 records += decision.records
             } catch {
                 throw MetadataError(
@@ -73,6 +80,9 @@ extension Controller {
             if level < range.min || level > range.max {
                 throw refuse("Broker \(broker.id) only supports versions \(range.min)-\(range.max)")
             }
+        }
+        if isMetadata, level > MetadataVersion.latest.rawValue {
+            throw refuse("The controller supports levels up to \(MetadataVersion.latest.rawValue).")
         }
         return MetadataDecision(records: records(setting: name, to: level), reply: .done)
     }

@@ -109,6 +109,8 @@ extension Controller {
             guard next.leader != .none else {
                 throw MetadataError(.eligibleLeadersNotAvailable, "No eligible leaders are available for the partition.")
             }
+            // The new leader may be all that a reassignment waited for, and then no ISR change follows to complete it.
+            next = next.settled(isr: next.isr, rules[topic])
         } else {
             guard let led = state.ledByPreferred(electionRules) else {
                 throw MetadataError(.preferredLeaderNotAvailable, "The preferred leader was not available.")
@@ -148,6 +150,8 @@ extension PartitionState {
         guard isMoving else { return }
         let staying = replicas.filter { !removing.contains($0) }
         guard adding.allSatisfy({ removing.contains($0) || isr.contains($0) }), isr.contains(where: staying.contains) else { return }
+        // Lowering the replication factor must not delete in-sync replicas in favour of lagging ones.
+        if adding.count < removing.count, !staying.allSatisfy(isr.contains) { return }
         keep(staying.contains)
         (adding, removing) = ([], [])
     }

@@ -43,9 +43,7 @@ struct EvidenceElection {
         let candidates = electable.filter { isCandidate($0.broker) }
         guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
         let isCertain = candidates.count > 1 || candidate.log.condition == .verified
-        let awaited = expected.filter {
-            !isCertain || rules.isLive($0, state.directory(on: $0) ?? ReplicaDirectory.lost)
-        }
+        let awaited = expected.filter { !isCertain || isLive($0) }
         guard awaited.isEmpty || candidate.hasWaited || rules.allowsEmptied else { return nil }
 
         let challengers = electable.filter { entry in
@@ -64,6 +62,8 @@ struct EvidenceElection {
 
     private var winnerWithoutCandidate: Winner? {
         guard let best = mostComplete(electable) else { return nil }
+        // A running candidate is about to report.
+        if silent.contains(where: { isCandidate($0) && isLive($0) }) { return nil }
         let isCandidateAbsent = silent.contains(where: isCandidate)
         let hasAllReports = expected.isEmpty && !isCandidateAbsent
         let isLossKnown = reports.contains {
@@ -80,8 +80,13 @@ struct EvidenceElection {
     }
 
     private func winner(_ best: Entry, isUnclean: Bool) -> Winner {
-        let incomplete = reports.filter { $0.log.end < min(best.log.highWatermark, best.log.end) }
+        let committed = min(best.log.highWatermark, best.log.end)
+        let incomplete = reports.filter { $0.log.commonEnd(with: best.log) ?? $0.log.end < committed }
         return Winner(broker: best.broker, isUnclean: isUnclean, incomplete: incomplete.map(\.broker))
+    }
+
+    private func isLive(_ id: BrokerID) -> Bool {
+        rules.isLive(id, state.directory(on: id) ?? ReplicaDirectory.lost)
     }
 
     // MARK: - Comparing logs
