@@ -17,6 +17,8 @@ package struct LoopCounters: Sendable {
     package var copiedBytes: UInt64 = 0
     /// Offsets below the high watermark that followers on this broker truncated.
     package var committedRecordsTruncated: UInt64 = 0
+    /// Offsets above it that they truncated after an unclean election. A follower's high watermark lags, most of all after a crash.
+    package var possiblyCommittedRecordsTruncated: UInt64 = 0
     /// Truncations that followers on this broker refused because they would remove committed records.
     package var truncationsRefused: UInt64 = 0
     /// Partitions looked at for fetches: idle ones should not add to it.
@@ -43,7 +45,7 @@ package struct LoopCounters: Sendable {
     package init() {}
 
     /// How often anything was counted that a scrape should not miss.
-    package var changes: UInt64 { requestCount &+ committedRecordsTruncated &+ truncationsRefused }
+    package var changes: UInt64 { requestCount &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused }
     private var requestCount: UInt64 = 0
 
     package mutating func request(_ apiKey: Int16, nanoseconds: Int64) {

@@ -84,6 +84,8 @@ extension Partition {
         package let committedCount: Int64
         /// An unclean election has given them up, or they come from another metadata history.
         package let isUnclean: Bool
+        /// How many more may be committed: after an unclean election, all that the local high watermark does not cover.
+        package var possiblyCommittedCount: Int64 { isUnclean ? offsets.upperBound - max(offsets.lowerBound, highWatermark) : 0 }
         /// The follower kept them.
         package fileprivate(set) var isRefused = false
         /// The directory that holds a copy, or why there is none.

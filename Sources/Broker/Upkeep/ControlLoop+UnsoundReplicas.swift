@@ -56,8 +56,21 @@ extension ControlLoop {
             log(
                 .warning, "A log directory was wiped, restored or copied; its replicas must catch up before they can lead.",
                 [("log.dir", directory.disk.name), ("reason", reason)])
+            logSoleReplicas(in: directory)
         }
         unsound = replicas
+    }
+
+    /// No other broker can restore them. A directory that was only copied has the recorded epoch.
+    private func logSoleReplicas(in directory: LogDirectory) {
+        let id = directory.identity.directoryID
+        guard let recorded = image.storageEpochs[id], directory.storageEpoch ?? -1 < recorded else { return }
+        let keys = image.partitions.filter { $0.value.directories == [id] }.map(\.key)
+        if keys.isEmpty { return }
+        let topics = Set(keys.compactMap { image.topic($0.topic)?.name }).sorted()
+        log(
+            .error, "Partitions with one replica continue without the records that their log directory lost.",
+            [("log.dir", directory.disk.name), ("partitions", "\(keys.count)"), ("topics", topics.prefix(20).joined(separator: ","))])
     }
 
     /// Runs after each registration: the controller hears of the losses, the directories are confirmed, and only then is the broker

@@ -78,8 +78,9 @@ package enum PrometheusText {
             health.hasController ? 1 : 0)
         counter(&text, "broker_copied_bytes_total", "Record batch bytes copied from partitions' leaders.", sum(\.copiedBytes))
         counter(
-            &text, "broker_committed_records_truncated_total", "Committed records that replicas on this broker truncated.",
-            sum(\.committedRecordsTruncated))
+            &text, "broker_committed_records_truncated_total",
+            "Committed records that replicas on this broker truncated. After an unclean election, all truncated records count.",
+            sum(\.committedRecordsTruncated) + sum(\.possiblyCommittedRecordsTruncated))
         counter(
             &text, "broker_truncations_refused_total", "Truncations refused because they would remove committed records.",
             sum(\.truncationsRefused))

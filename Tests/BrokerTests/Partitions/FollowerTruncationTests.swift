@@ -51,6 +51,7 @@ struct FollowerTruncationTests {
         let truncation = try partition.adjust(.cut(to: 3, epoch: 3), epoch: 5, keepsCommitted: true, now: 0)?
             .truncation
         #expect(truncation?.committedCount == 0 && (truncation?.saved == nil) == isInSync)
+        #expect(truncation?.possiblyCommittedCount == 0)
         #expect(partition.logEnd == 3)
     }
 
@@ -58,7 +59,7 @@ struct FollowerTruncationTests {
         let partition = try follower(uncleanEpoch: 4)
         let truncation = try partition.adjust(.cut(to: 1, epoch: 0), epoch: 5, keepsCommitted: true, now: 0)?
             .truncation
-        #expect(truncation?.committedCount == 2)
+        #expect(truncation?.committedCount == 2 && truncation?.possiblyCommittedCount == 1)
         #expect(disk.exists(try #require(truncation?.saved).get()))
         #expect(partition.logEnd == 1)
     }

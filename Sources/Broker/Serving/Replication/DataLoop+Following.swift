@@ -247,6 +247,7 @@ extension DataLoop {
                 return emit(.post(.control(.truncationRefused(partition, work.leaderEpoch))))
             }
             counters.committedRecordsTruncated += UInt64(truncation.committedCount)
+            counters.possiblyCommittedRecordsTruncated += UInt64(clamping: truncation.possiblyCommittedCount)
         case .success(nil), nil: break
         case .failure(let failure):
             log(
