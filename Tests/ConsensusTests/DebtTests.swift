@@ -57,8 +57,11 @@ struct DebtTests {
         _ = one.outgoing(to: 2)
         _ = one.hear(.matched(term: 1, durable: 10), from: 2)
         #expect(one.raft.committed == 10)
-        let asked = one.hear(.mismatch(term: 1, hint: position(6, 1)), from: 2)
-        #expect(asked == [.send(.append(term: 1, after: position(6, 1), committed: 10), to: key(2))])
+        _ = one.hear(.mismatch(term: 1, hint: position(6, 1)), from: 2)
+        _ = one.wake()
+        _ = one.hear(.matched(term: 1, durable: 0, round: 2), from: 3)
+        let asked = one.hear(.mismatch(term: 1, hint: position(6, 1), round: 2), from: 2)
+        #expect(asked == [.send(.append(term: 1, after: position(6, 1), committed: 10, round: 2), to: key(2))])
         #expect(one.raft.replicas[1].logEnd == 6)
         #expect(one.raft.committed == 10)
         one.propose(2)
@@ -67,7 +70,7 @@ struct DebtTests {
         #expect(one.raft.committed == 10)
         #expect(
             one.outgoing(to: 2).first
-                == .append(.append(term: 1, after: position(6, 1), position(12, 1), committed: 10)))
+                == .append(.append(term: 1, after: position(6, 1), position(12, 1), committed: 10, round: 2)))
         _ = one.hear(.matched(term: 1, durable: 12), from: 2)
         #expect(one.raft.committed == 12)
     }

@@ -60,4 +60,25 @@ extension Raft {
         if hardState.votedFor == nil { hardState.votedFor = leader }
         trust = .verified
     }
+
+    /// On the leader: the replica's log agrees at most up to `end`.
+    mutating func noteLoss(_ i: Int, from end: Offset) {
+        guard end < office.replicas[i].match else { return }
+        office.replicas[i].match = end
+        office.replicas[i].lossRound = office.round
+    }
+
+    /// Whether the replica's responses count.
+    ///
+    /// A voter that lost entries may also have forgotten a newer term, and would give a deposed leader a majority.
+    /// So the others must first confirm the leader. Of two voters, neither is elected without the other.
+    mutating func readmit(_ i: Int) -> Bool {
+        guard let round = office.replicas[i].lossRound else { return true }
+        if voters.contains(office.replicas[i].key), voters.voters.count > 2 {
+            let witnesses = office.replicas.filter { $0.round > round && $0.lossRound == nil }.map(\.key)
+            guard voters.isMajority(witnesses + [me]) else { return false }
+        }
+        office.replicas[i].lossRound = nil
+        return true
+    }
 }

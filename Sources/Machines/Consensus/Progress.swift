@@ -36,6 +36,8 @@ struct Progress: Sendable {
     var lastHeard: Instant
     /// The last of our rounds that it answered.
     var round: UInt64 = 0
+    /// Our round when it turned out to have lost acknowledged entries; nil once it counts again.
+    var lossRound: UInt64?
     /// When it last held all that our log held at that time (Kafka's `LastCaughtUpTimestamp`).
     var caughtUpAt: Instant?
     /// What our log held at `goalSetAt`; once the replica has that, it was caught up then.

@@ -156,6 +156,8 @@ extension Raft {
     mutating func appendAnswered(_ response: AppendResponse, by key: ReplicaKey) {
         guard role == .leader, let i = office.index(of: key) else { return }
         let isLate = response.round < office.replicas[i].round
+        if !isLate, case .mismatch(let hint) = response.outcome { noteLoss(i, from: hint.end) }
+        guard readmit(i) else { return }
         heard(i, round: response.round)
         switch response.outcome {
         case .matched(let durable):
