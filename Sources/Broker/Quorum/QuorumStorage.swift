@@ -133,8 +133,7 @@ extension QuorumStorage {
     private static func readHardState(_ disk: any Disk, repairs: Bool, _ warnings: inout [String]) throws -> HardState {
         guard let bytes = try disk.readWhole(HardStateFile.path) else { return HardState() }
         if repairs, HardStateFile.isLost(bytes) {
-            var marker = MarkerFile(.catchingUp, on: disk)
-            try marker.set(true)
+            try StorageGuard.catchingUp.set(on: disk)
             warnings.append("\(HardStateFile.path) is corrupt in both of its copies")
             return HardState()
         }
@@ -154,8 +153,7 @@ extension QuorumStorage {
     private static func raiseTerm(of found: inout QuorumFound, on disk: any Disk) throws(DiskError) {
         let written = max(found.restored.runs.last?.term ?? 0, found.restored.snapshot.term)
         guard written > found.restored.hardState.term else { return }
-        var marker = MarkerFile(.catchingUp, on: disk)
-        try marker.set(true)
+        try StorageGuard.catchingUp.set(on: disk)
         found.restored.hardState = HardState(term: written, owes: found.restored.hardState.owes)
         try disk.replaceWhole(HardStateFile.path, HardStateFile.encode(found.restored.hardState), directory: QuorumLog.directory)
         found.warnings.append("\(HardStateFile.path) was missing, or older than the log")

@@ -6,7 +6,11 @@ import Vocabulary
 
 /// Decides how far this replica's copy of the metadata log is trusted, and keeps that decision across restarts.
 struct StorageGuard {
-    private var marker: MarkerFile
+    /// The replica may have lost entries or votes, and has not caught up with a leader since.
+    static let catchingUp = MarkerFile(name: "catching-up", in: QuorumLog.directory)
+
+    private let disk: any Disk
+    private var isCatchingUp: Bool
     private var hint: CommitHintFile
     private var hasMetVoter: Bool = false
     /// In any term since the start: a founding voter, whose log is rightly empty.
@@ -18,7 +22,8 @@ struct StorageGuard {
     private let turn: LoopTurn
 
     init(_ directory: LogDirectory, _ settings: QuorumSettings, turn: LoopTurn) throws(DiskError) {
-        marker = MarkerFile(.catchingUp, on: directory.disk)
+        disk = directory.disk
+        isCatchingUp = Self.catchingUp.isSet(on: disk)
         hint = try CommitHintFile(directory.disk)
         storageEpoch = directory.storageEpoch
         isCopy = directory.isCopy
@@ -40,14 +45,14 @@ struct StorageGuard {
         if let set = restored.voterSets.last, set.voters.keys == [me] {
             if settings.isAlone { return .verified }
             // `cluster recover` has just vouched for this directory, which may well be a restored one.
-            if set.offset + 1 == restored.snapshot.end, storageEpoch ?? -1 < set.offset.value, !marker.isSet {
+            if set.offset + 1 == restored.snapshot.end, storageEpoch ?? -1 < set.offset.value, !isCatchingUp {
                 return .verified
             }
             // Otherwise the quorum may have grown since a backup was taken.
             let namesOthers = settings.places.contains { $0.id != nil && $0.id != me.id }
-            if !namesOthers, !marker.isSet { return restarted }
+            if !namesOthers, !isCatchingUp { return restarted }
         }
-        if marker.isSet {
+        if isCatchingUp {
             try suspect("it has not caught up since its storage was repaired or replaced")
         } else if isCopy {
             try suspect("the log directory was restored from a backup or copied")
@@ -56,7 +61,7 @@ struct StorageGuard {
         } else if end == .start, storageEpoch != nil {
             try suspect("the metadata log is missing")
         }
-        return marker.isSet ? .suspect : restarted
+        return isCatchingUp ? .suspect : restarted
     }
 
     /// Only a cluster that records storage epochs understands provisional votes.
@@ -103,7 +108,8 @@ struct StorageGuard {
         turn.log(
             reason == Self.blankReason ? .info : .warning,
             "This broker's vote is provisional until its metadata log has caught up.", [("reason", reason)])
-        try marker.set(true)
+        if !isCatchingUp { try Self.catchingUp.set(on: disk) }
+        isCatchingUp = true
     }
 
     // MARK: - What is committed
@@ -130,8 +136,9 @@ struct StorageGuard {
     /// Records progress. To be called once a turn, and at `nextWake`.
     mutating func advance(_ raft: Raft) throws(DiskError) {
         if raft.hardState.votedFor != nil { hasVoted = true }
-        if raft.trust == .verified, raft.leader != nil, marker.isSet {
-            try marker.set(false)
+        if raft.trust == .verified, raft.leader != nil, isCatchingUp {
+            try Self.catchingUp.clear(on: disk)
+            isCatchingUp = false
             turn.log(.info, "The metadata log has caught up.", [("log.end.offset", "\(raft.logEnd)")])
         }
         if let position = hintable(raft) { try hint.advance(to: position, at: turn.now.instant) }

@@ -1,3 +1,4 @@
+import CommitLog
 import Consensus
 import Loops
 import Ports
@@ -8,9 +9,17 @@ import Vocabulary
 /// Raft changes one voter at a time, so a replacement removes the old entry and then adds the new one. A marker
 /// file carries the intention across a crash between the two.
 struct VoterCorrection {
-    private var marker: MarkerFile
+    private static let marker = MarkerFile(name: "replacing-voter", in: QuorumLog.directory)
 
-    init(on disk: any Disk) { marker = MarkerFile(.replacingVoter, on: disk) }
+    private var isReplacing: Bool
+
+    init(on disk: any Disk) { isReplacing = Self.marker.isSet(on: disk) }
+
+    /// Whether this broker's vote has yet to move to its new directory.
+    func isMovingVote(_ replica: LogReplica) -> Bool {
+        guard replica.settings.mayVote, replica.settings.endpoint != nil else { return false }
+        return isReplacing || replica.voters.voter(replica.me.id).map { $0.key != replica.me } ?? false
+    }
 
     /// The next change to request, if any. Only for a broker that holds the session of its node id.
     mutating func nextChange(_ replica: LogReplica) throws(DiskError) -> QuorumQuestion? {
@@ -20,15 +29,17 @@ struct VoterCorrection {
         let wanted = Voter(key: replica.me, host: endpoint.host, port: UInt16(clamping: endpoint.port))
         let mayVote = replica.settings.mayVote && !Canary.keepsReplacedVoter.isChosen
         guard let listed = set.voters.voter(replica.me.id) else {
-            return marker.isSet && mayVote ? .addVoter(wanted) : nil
+            return isReplacing && mayVote ? .addVoter(wanted) : nil
         }
         if listed.key == replica.me {
-            try marker.set(false)
+            if isReplacing { try Self.marker.clear(on: replica.log.disk) }
+            isReplacing = false
             return listed == wanted ? nil : .updateVoter(wanted)
         }
         guard mayVote else { return nil }
-        if !marker.isSet {
-            try marker.set(true)
+        if !isReplacing {
+            try Self.marker.set(on: replica.log.disk)
+            isReplacing = true
             replica.turn.log(
                 .info, "The log directory was replaced; moving this broker's vote to the new one.",
                 [

@@ -1,12 +1,21 @@
-import Ports
+package import Ports
 import Vocabulary
 
-/// An empty file in the root of a log directory. It needs no data block and cannot be torn.
+/// An empty file in a log directory. It needs no data block and cannot be torn.
 ///
 /// An `expects` marker is set after the file it names is durable, and cleared before that file is removed.
 /// A marker without its file therefore cannot result from a crash.
-struct MarkerFile {
+package struct MarkerFile: Sendable {
     let name: String
+    private let directory: String
+
+    /// - Parameter directory: relative to the log directory.
+    package init(name: String, in directory: String = "") {
+        self.name = name
+        self.directory = directory
+    }
+
+    private var path: String { directory.isEmpty ? name : directory + "/" + name }
 
     /// The directory may have lost acknowledged records, and the controller does not know yet.
     static let unreportedLoss = MarkerFile(name: "unreported-loss")
@@ -21,9 +30,11 @@ struct MarkerFile {
             .compactMap { UUID128(String($0.name.dropFirst(journalPrefix.count))) }
     }
 
-    func set(on disk: any Disk) throws(DiskError) {
-        disk.close(try disk.open(name, .create))
-        try disk.sync(.directory(""))
+    package func isSet(on disk: any Disk) -> Bool { disk.exists(path) }
+
+    package func set(on disk: any Disk) throws(DiskError) {
+        disk.close(try disk.open(path, .create))
+        try disk.sync(.directory(directory))
     }
 
     /// For a marker that only improves detection: a full disk must not stop the caller.
@@ -33,9 +44,9 @@ struct MarkerFile {
         }
     }
 
-    func clear(on disk: any Disk) throws(DiskError) {
-        guard disk.exists(name) else { return }
-        try disk.remove(name)
-        try disk.sync(.directory(""))
+    package func clear(on disk: any Disk) throws(DiskError) {
+        guard isSet(on: disk) else { return }
+        try disk.remove(path)
+        try disk.sync(.directory(directory))
     }
 }
