@@ -1,4 +1,5 @@
 import Consensus
+import DequeModule
 import Metadata
 import Vocabulary
 
@@ -11,21 +12,29 @@ struct Lineage {
         case peerSuperseded
         /// Two clusters were started with one cluster id, or one was recovered twice from different brokers.
         case unrelated
+        /// A voter was rolled back unnoticed, and the quorum continued from the older state.
+        case forked
     }
 
     private(set) var details = PeerHello.Details()
     /// Every broker of the cluster understands details.
     private(set) var isFinalized: Bool
 
-    /// - Parameters:
-    ///   - pending: the entries after `image`. After a start nothing beyond the snapshot is applied until there is a leader.
-    ///   - committed: entries below this offset are known to be committed.
-    init(_ image: ClusterImage, pending: some Sequence<LoggedEntry>, committed: Offset, _ raft: Raft) {
+    /// Also reads the entries after `image`: after a start, none is applied until there is a leader.
+    init(_ image: ClusterImage, _ replica: LogReplica) {
+        let (raft, committed) = (replica.raft, replica.knownCommitted)
         var epochs = image.storageEpochs
         isFinalized = image.history != nil
         details.history = image.history
         details.isLogEmpty = raft.logEnd == 0
-        for logged in pending {
+        // After a failure, Raft may count entries that the log never took.
+        if replica.failure == nil {
+            details.committed = raft.position(at: committed) ?? .start
+            details.isLeader = replica.isLeading && details.committed.term == raft.term
+        }
+        details.terms = replica.committedTerms
+        for logged in replica.pending {
+            details.terms.append(logged)
             guard case .transaction(let transaction) = logged.entry else { continue }
             for record in transaction.metadata {
                 switch record {
@@ -46,8 +55,12 @@ struct Lineage {
         // A recovered log starts with a snapshot, so a log that knows no history was never recovered.
         let (own, other) = (details.history?.recoveries ?? 0, peer.history?.recoveries ?? 0)
         if own != other { return own < other ? .superseded : .peerSuperseded }
-        guard let history = details.history, let peerHistory = peer.history else { return nil }
-        return history == peerHistory ? nil : .unrelated
+        if let history = details.history, history != peer.history ?? history { return .unrelated }
+        // Raft elects one leader per term, and of two committed logs one is a prefix of the other.
+        let (shorter, longer) = details.committed.end < peer.committed.end ? (details, peer) : (peer, details)
+        let isForked =
+            longer.terms.reusesTerm(of: shorter.terms) || longer.terms.contradicts(shorter.committed)
+        return isForked ? .forked : nil
     }
 }
 
@@ -65,6 +78,10 @@ extension Lineage.Conflict {
             "The peer has the same cluster id but an unrelated metadata history. Decide which history to keep; "
                 + "stop each broker that has the other one, name the kept voters in its "
                 + "controller.quorum.voters, \(remedy)."
+        case .forked:
+            "The peer's metadata log has diverged from this broker's, because a voter's storage was rolled back. "
+                + "To keep the log of a majority of the voters, stop each other broker, \(remedy). "
+                + "To keep another, stop all brokers and run 'needletail cluster recover' on one that has it."
         }
     }
 }

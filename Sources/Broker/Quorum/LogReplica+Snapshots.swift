@@ -1,6 +1,7 @@
 import CommitLog
 import Consensus
 import Loops
+import Metadata
 import Ports
 import Vocabulary
 
@@ -50,8 +51,10 @@ extension LogReplica {
             return "Nothing has changed since the last snapshot."
         }
         guard let id = raft.position(at: state.applied) else { return "Nothing is applied yet." }
+        let keepsTerms = state.metadata.committed.metadataVersion >= .verifiedStorage
         let header = SnapshotFile.Header(
-            id: id, timestamp: state.timestamp, voters: raft.voterSet(asOf: state.applied))
+            id: id, timestamp: state.timestamp, voters: raft.voterSet(asOf: state.applied),
+            terms: keepsTerms ? committedTerms.prefix(below: state.applied) : TermHistory())
         do throws(DiskError) {
             snapshots.inMaking = try SnapshotInMaking(header, of: state, on: log.disk, now: turn.now.instant)
             return nil
@@ -178,7 +181,7 @@ extension LogReplica {
         }
         snapshots.arrived = nil
         do {
-            try restartLog(at: id.end)
+            try restartLog(at: id.end, terms: state.header.terms)
             snapshots.became(id, bytes: try log.disk.sizeOf(SnapshotFile.path(id)))
             tell(.replaced(state))
             try snapshots.removeOld(except: raft.snapshotsInUse)

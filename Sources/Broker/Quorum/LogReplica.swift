@@ -20,6 +20,8 @@ final class LogReplica {
     private(set) var failure: String?
     /// All below was handed over as committed.
     private(set) var committed: Offset
+    /// The terms of the entries below `committed`.
+    private(set) var committedTerms: TermHistory
     /// Where its first entry stands as the leader that it is, or was last: with that all of earlier terms is committed.
     private(set) var firstLed: Offset = 0
 
@@ -61,6 +63,7 @@ final class LogReplica {
         log = found.log
         persisted = found.restored.hardState
         committed = found.restored.snapshot.end
+        committedTerms = found.state?.header.terms ?? TermHistory()
         snapshots = Snapshots(
             found.restored.snapshot, bytes: found.restored.snapshotBytes, disk: found.log.disk, now: turn.now.instant)
         var config = RaftConfig(me: me)
@@ -126,6 +129,7 @@ final class LogReplica {
         while let first = pending.first, first.offset < raft.committed { entries.append(pending.removeFirst()) }
         committed = entries.last.map { $0.offset + 1 } ?? committed
         invariant(committed == raft.committed, "committed up to \(raft.committed), and there are entries up to \(committed)")
+        for entry in entries { committedTerms.append(entry) }
         news.append(.committed(entries))
     }
 
@@ -186,9 +190,13 @@ final class LogReplica {
         suspectStorage(storage.doubt(from: message, raft))
         guard case .append(let append) = message.body, raft.wouldFollow(key, message), storage.contradictsCommitted(append, raft)
         else { return }
+        stopAtFork(leader: key.id)
+    }
+
+    func stopAtFork(leader: BrokerID) {
         stop(
-            "Broker \(key.id) leads the quorum but lacks metadata committed below offset \(knownCommitted), so other voters "
-                + "lost data. This broker keeps its copy. To continue from it, stop all brokers and run 'needletail cluster "
+            "Broker \(leader) leads the quorum but lacks metadata that this broker has below offset \(endOffset), so a voter's "
+                + "storage was rolled back. This broker keeps its copy. To continue from it, stop all brokers and run 'needletail cluster "
                 + "recover' here. To discard it, move \(QuorumLog.directory) out of \(log.disk.name) and start again.")
     }
 
@@ -329,10 +337,10 @@ final class LogReplica {
     }
 
     /// A snapshot that ends there takes the log's place.
-    func restartLog(at end: Offset) throws(LogError) {
+    func restartLog(at end: Offset, terms: TermHistory) throws(LogError) {
         try log.restart(at: end, now: turn.now.timestamp)
         pending.removeAll()
-        committed = end
+        (committed, committedTerms) = (end, terms)
     }
 
     /// Raft counts on what the disk did not take: it begins anew with what lies there, as after a crash.

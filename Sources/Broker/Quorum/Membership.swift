@@ -86,6 +86,8 @@ package final class Membership {
     /// The leader may be heard, and not hear us.
     var isUnheard: Bool { turn.now.instant >= vouchedAt.adding(milliseconds: Self.unheardMaxMs) }
 
+    var isMovingVote: Bool { correction.isMovingVote(replica) }
+
     // MARK: - Time
 
     func advance() {

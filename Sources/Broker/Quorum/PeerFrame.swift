@@ -50,6 +50,18 @@ enum PeerFrame {
         return out.framed()
     }
 
+    var isRequest: Bool {
+        switch self {
+        case .ask: true
+        case .hello, .answer: false
+        case .raft(let message, _):
+            switch message.body {
+            case .preVoteRequest, .voteRequest, .append, .snapshotChunk: true
+            case .preVoteResponse, .voteResponse, .appendResponse, .snapshotResponse, .timeoutNow: false
+            }
+        }
+    }
+
     private var payloadCount: Int {
         if case .raft(_, let payload) = self { payload.count } else { 0 }
     }

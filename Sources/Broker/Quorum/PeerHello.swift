@@ -3,7 +3,8 @@ import Loops
 import Metadata
 import Vocabulary
 
-/// Who is at the other end of a connection between brokers. Sent again when the sender's history changes.
+/// Who is at the other end of a connection between brokers. Sent again when the sender's history changes, and when
+/// it is elected.
 ///
 /// The release before `metadata.version` closes the connection on anything but a plain version 3 hello. So details
 /// are sent only once the level is finalized, or in response to the peer's. Later releases may append fields to them.
@@ -15,6 +16,11 @@ struct PeerHello: Equatable {
         var isLogEmpty: Bool = true
         /// The storage epochs of the voters' directories, as far as the sender knows.
         var storageEpochs: [UUID128: Int64] = [:]
+        /// Of the whole log, committed or not.
+        var terms = TermHistory()
+        var committed: LogPosition = .start
+        /// The sender leads, and has committed an entry of its term.
+        var isLeader: Bool = false
     }
 
     let clusterID: String
@@ -58,6 +64,9 @@ struct PeerHello: Equatable {
             out.put(entry.key)
             out.put(entry.value)
         }
+        details.terms.encode(to: &out)
+        out.put(details.committed)
+        out.put(details.isLeader)
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
@@ -90,6 +99,7 @@ struct PeerHello: Equatable {
         }
         return Details(
             versions: lowest...highest, history: history, isLogEmpty: isLogEmpty,
-            storageEpochs: Dictionary(epochs, uniquingKeysWith: max))
+            storageEpochs: Dictionary(epochs, uniquingKeysWith: max), terms: try TermHistory(from: &input),
+            committed: try input.position(), isLeader: try input.boolean())
     }
 }

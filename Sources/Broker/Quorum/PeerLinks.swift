@@ -14,6 +14,8 @@ final class PeerLink {
     fileprivate(set) var voterCount = 0
     /// When the last frame arrived.
     fileprivate var heardAt: Instant?
+    /// When the last frame that needs a response was sent.
+    fileprivate var requestedAt: Instant?
     fileprivate var hasSentHello = false
     fileprivate var hasSentDetails = false
     /// Our first hello had details, so the link is not used until the peer has sent its own.
@@ -38,6 +40,7 @@ final class PeerLinks {
     private var links: [UInt64: PeerLink] = [:]  // By connection.
     private var dialing: PeerDialing
     private var conflicts = RepeatedLine()
+    private var refusedHellos = RepeatedLine()
     /// Where the voters listen, as the replica said that greeted us last: our log may not say, or name voters that are none any more.
     private var toldVoters: [PeerAddress] = []
     /// Replicas for which there is more than there was room for on the way.
@@ -96,6 +99,8 @@ final class PeerLinks {
             }
             guard let key = link.key else { return (address, dialing.failure(at: address) ?? "connected, but no response to the hello") }
             let heard = all.filter { $0.key == key }.compactMap(\.heardAt).max() ?? turn.now.instant
+            // Replicas that neither lead nor stand for election send each other nothing.
+            guard all.contains(where: { $0.key == key && $0.requestedAt ?? heard > heard }) else { return nil }
             return heard.adding(milliseconds: silenceMs) <= turn.now.instant ? (address, "connected, but silent") : nil
         }
     }
@@ -180,11 +185,12 @@ final class PeerLinks {
     /// - Returns: nil when the hello is refused, is our own, or is to be followed by one with details.
     func greeted(_ link: PeerLink, _ hello: PeerHello, voters: VoterSet, _ lineage: Lineage) -> Greeting? {
         if let flaw = flaw(of: hello, link) {
-            refuse(link, flaw)
+            refuse(link, flaw, isLogged: refusedHellos.occurred(at: turn.now.instant) != nil)
             return nil
         }
         if hello.key == me {
             if let address = link.dialed { dialing.foundMyself(at: address) }
+            if !link.hasSentHello { sendHello(on: link, voters, lineage) }  // Only the dialing end knows the address.
             turn.close(link.connection)
             return nil
         }
@@ -207,6 +213,13 @@ final class PeerLinks {
     /// The history has become known: every peer compares it, and links from before finalization negotiate again.
     func announce(voters: VoterSet, _ lineage: Lineage) {
         for link in all where link.hasSentHello && !link.connection.isClosing { sendHello(on: link, voters, lineage) }
+    }
+
+    /// Peers compare a new leader's log with theirs before its first append.
+    func announceElection(voters: VoterSet, _ lineage: Lineage) {
+        for link in all where link.hasSentDetails && !link.connection.isClosing {
+            sendHello(on: link, voters, lineage, isAskedForDetails: true)
+        }
     }
 
     /// Where the voters are, as a replica says.
@@ -237,21 +250,23 @@ final class PeerLinks {
             [("peer", link.connection.peer), ("broker.id", "\(id)"), ("reason", conflict.explanation)])
     }
 
-    func refuse(_ link: PeerLink, _ why: String) {
+    func refuse(_ link: PeerLink, _ why: String, isLogged: Bool = true) {
         if let address = link.dialed { dialing.noteFailure(at: address, why) }
+        turn.close(link.connection)
+        guard isLogged else { return }
         turn.log(
             .warning, "Closed a connection to another broker.",
             [
                 ("peer", link.connection.peer), ("broker.id", link.key.map { "\($0.id)" } ?? "unknown"),
                 ("reason", why),
             ])
-        turn.close(link.connection)
     }
 
     // MARK: - Sending
 
     func send(_ frame: PeerFrame, on link: PeerLink) {
         if case .hello = frame {} else if link.key == nil { return }
+        if frame.isRequest { link.requestedAt = turn.now.instant }
         frame.encode().withUnsafeBytes { link.connection.output.append($0) }
         turn.markDirty(link.connection)
     }

@@ -72,7 +72,8 @@ package final class QuorumMember {
         let isBusy = replica.keepSnapshots(of: state)
         settle()
         let hasQuorum = hasLeader && !isUnheard && replica.failure == nil
-        shared.publish(hasQuorum: hasQuorum, isCatchingUp: replica.raft.trust != .verified || state.applied < resumedAt)
+        let isCatchingUp = replica.raft.trust != .verified || state.applied < resumedAt || membership.isMovingVote
+        shared.publish(hasQuorum: hasQuorum, isCatchingUp: isCatchingUp)
         watch.advance(hasQuorum: hasQuorum, replica, links, turn: turn)
         return isBusy
     }
@@ -193,12 +194,7 @@ package final class QuorumMember {
 
     private func greeted(_ link: PeerLink, _ hello: PeerHello) {
         guard let greeting = links.greeted(link, hello, voters: replica.voters, lineage) else { return }
-        if case .conflict(let conflict) = greeting {
-            // A wiped founder that formatted itself as a cluster of one has nothing to lose.
-            let isEmptyTwin = replica.voters.keys == [replica.me] && hello.voters.count > 1 && state.metadata.image.topics.isEmpty
-            if conflict == .superseded || conflict == .unrelated && isEmptyTwin { replica.stop(conflict.explanation) }
-            return
-        }
+        if case .conflict(let conflict) = greeting { return stopIfOutvoted(conflict, by: hello) }
         if let details = hello.details { replica.checkStorage(against: details) }
         guard case .connected(let key) = greeting else { return }
         if replica.leader == nil {
@@ -209,9 +205,22 @@ package final class QuorumMember {
         if key == replica.leader { leaderInReach() }
     }
 
-    private var lineage: Lineage {
-        Lineage(state.metadata.committed, pending: replica.pending, committed: replica.knownCommitted, replica.raft)
+    private func stopIfOutvoted(_ conflict: Lineage.Conflict, by hello: PeerHello) {
+        // A wiped or restored founder can elect itself, unaware that the quorum has grown.
+        let isOutgrown = replica.voters.keys == [replica.me] && hello.voters.count > 1
+        let isPeerOutgrown = hello.voters.count == 1 && replica.voters.voters.count > 1
+        switch conflict {
+        case .peerSuperseded: break
+        case .superseded: replica.stop(conflict.explanation)
+        case .unrelated: if isOutgrown, state.metadata.image.topics.isEmpty { replica.stop(conflict.explanation) }
+        case .forked:
+            // The branch that has a quorum stays available.
+            guard hello.details?.isLeader == true, !isPeerOutgrown, replica.leader == nil || isOutgrown else { return }
+            replica.stopAtFork(leader: hello.key.id)
+        }
     }
+
+    private var lineage: Lineage { Lineage(state.metadata.committed, replica) }
 
     private func send(_ message: RaftMessage, to key: ReplicaKey) {
         guard let link = links.link(to: key) else { return }
@@ -271,6 +280,7 @@ package final class QuorumMember {
     }
 
     private func leaderChanged() {
+        if replica.isLeading { links.announceElection(voters: replica.voters, lineage) }
         office.leaderChanged()
         lostBrokers.lookSoon(at: turn.now.instant)
         questions.giveUpUnderWay()

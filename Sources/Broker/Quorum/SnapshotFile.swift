@@ -64,33 +64,39 @@ enum SnapshotFile {
         /// Of the last entry it covers.
         let timestamp: Timestamp
         let voters: PlacedVoterSet
+        /// Empty below `MetadataVersion.verifiedStorage`.
+        let terms: TermHistory
 
         private static let version: UInt16 = 2
+        private static let versionWithTerms: UInt16 = 3
 
         func encode() -> [UInt8] {
             var out = FieldWriter()
-            out.put(Self.version)
+            out.put(terms.isEmpty ? Self.version : Self.versionWithTerms)
             out.put(id)
             out.put(timestamp.milliseconds)
             out.put(voters)
+            if !terms.isEmpty { terms.encode(to: &out) }
             return out.bytes
         }
 
-        init(id: SnapshotID, timestamp: Timestamp, voters: PlacedVoterSet) {
+        init(id: SnapshotID, timestamp: Timestamp, voters: PlacedVoterSet, terms: TermHistory = TermHistory()) {
             self.id = id
             self.timestamp = timestamp
             self.voters = voters
+            self.terms = terms
         }
 
         init(decoding bytes: [UInt8]) throws(FieldError) {
             var input = FieldReader(bytes)
             let version = try input.integer(UInt16.self)
-            guard version == Self.version else {
-                throw .malformed(at: 0, "a snapshot of version \(version), and not \(Self.version)")
+            guard version == Self.version || version == Self.versionWithTerms else {
+                throw .malformed(at: 0, "a snapshot of version \(version), and not \(Self.version) or \(Self.versionWithTerms)")
             }
             id = try input.position()
             timestamp = Timestamp(milliseconds: try input.integer(Int64.self))
             voters = try input.placedVoterSet()
+            terms = version == Self.version ? TermHistory() : try TermHistory(from: &input)
             try input.end()
         }
     }
