@@ -62,6 +62,21 @@ struct ReplicaSafetyTests {
         #expect(state.replicas == [1] && state.leader == 1 && !state.isMoving)
     }
 
+    @Test(arguments: [LogReport.Condition.refilling, .restarted])
+    func `empty logs elect a leader only if they were never written`(condition: LogReport.Condition) throws {
+        var cluster = try Cluster.replicated([])
+        for id: BrokerID in [2, 3, 1] { try cluster.restart(id) }
+        for directory in [ReplicaDirectory.emptied, Cluster.directory(1)] {
+            let assignment = DirectoryAssignment(partition: try cluster.key("t"), directory: directory)
+            try cluster.run(.setDirectories(1, epoch: cluster.epoch(1), [assignment]))
+        }
+        try cluster.report(1, [:], .refilling)
+        try cluster.report(2, [:], condition)
+        #expect(try cluster.report(3, [:], condition) == (condition == .refilling ? .none : 2))
+        try cluster.run(.electLeaders(nil, unclean: true))
+        #expect(try cluster.partition("t").leader == 2)
+    }
+
     @Test func `a long log that diverges below the high watermark leaves the ELR`() throws {
         var cluster = try Cluster.replicated()
         for id: BrokerID in [1, 2, 3] { try cluster.fence(id) }

@@ -80,10 +80,9 @@ extension ControlLoop {
         var unsound: [UnsoundReplica] = []
         for (index, job) in jobs.enumerated() {
             let outcome = outcomes.take(index)
-            if let flaw = flaw(of: job, outcome) {
-                unsound.append(flaw)
-                logReporter.noteLoss(of: flaw.key, highWatermark: job.highWatermark ?? 0)
-            }
+            let flaw = flaw(of: job, outcome)
+            if let flaw { unsound.append(flaw) }
+            noteLoss(of: job, flaw)
             bringUp(job, outcome, history, &summary)
         }
         publishAll()

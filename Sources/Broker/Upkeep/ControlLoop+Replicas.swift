@@ -48,6 +48,7 @@ extension ControlLoop {
         if !partition.detachLog() { busyPartitions.deferRemoval(of: partition) }
         if let index = directories.index(of: partition.disk) { directories[index].partitionCount -= 1 }
         damaged.insert(key)
+        logReporter.noteLoss(of: key, highWatermark: partition.highWatermark, isTotal: true)
         // Reported again if the broker has to re-register first.
         unsound.append(UnsoundReplica(key: key, directory: nil))
         let lost = DirectoryAssignment(partition: key, directory: ReplicaDirectory.lost)

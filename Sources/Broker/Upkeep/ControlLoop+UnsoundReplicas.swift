@@ -44,6 +44,17 @@ extension ControlLoop {
         }
     }
 
+    /// Keeps what a replica lost for its log reports. On a new disk it has no flaw: its directory id tells the controller.
+    func noteLoss(of job: Job, _ flaw: UnsoundReplica?) {
+        guard let index = job.directory, let place = job.state.directory(on: broker.config.nodeID) else { return }
+        let isOnNewDisk = !job.exists && place != ReplicaDirectory.unassigned && place != directories[index].disk.directoryID
+        let isGone = flaw.map { $0.hasVanished || $0.directory == nil } ?? false
+        let isTotal = isGone || isOnNewDisk || place == ReplicaDirectory.emptied
+        guard flaw != nil || isTotal else { return }
+        let key = TopicIDPartition(topic: job.topicID, partition: job.id.partition)
+        logReporter.noteLoss(of: key, highWatermark: job.highWatermark ?? 0, isTotal: isTotal)
+    }
+
     /// Before this broker is let lead anything.
     func report(_ replicas: [UnsoundReplica]) {
         for replica in replicas.prefix(20) {

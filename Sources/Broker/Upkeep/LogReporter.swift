@@ -12,14 +12,21 @@ struct LogReporter {
     private static let retryMs: Int64 = 50
     private static let batchSize: Int = 1000
 
+    private struct Loss {
+        /// The high watermark before the loss.
+        var highWatermark: Offset
+        /// Nothing of the log is left.
+        let isTotal: Bool
+    }
+
     private let broker: BrokerID
     private var watched: Set<TopicIDPartition> = []
     /// Watched, and not reported since their last change.
     private var changed: Set<TopicIDPartition> = []
     /// The leader epochs in which replicas refused to truncate.
     private var refusals: [TopicIDPartition: LeaderEpoch] = [:]
-    /// The high watermarks that replicas had before they lost records.
-    private var formerHighWatermarks: [TopicIDPartition: Offset] = [:]
+    /// Reported until the replica is in the ISR again. The recorded leader may have lost its log too.
+    private var losses: [TopicIDPartition: Loss] = [:]
     private var nextRound = Instant(nanoseconds: 0)
     private var requestsInFlight: Int = 0
 
@@ -50,8 +57,8 @@ struct LogReporter {
         watch(key, in: image)
     }
 
-    mutating func noteLoss(of key: TopicIDPartition, highWatermark: Offset) {
-        formerHighWatermarks[key] = highWatermark
+    mutating func noteLoss(of key: TopicIDPartition, highWatermark: Offset, isTotal: Bool) {
+        losses[key] = Loss(highWatermark: highWatermark, isTotal: isTotal)
     }
 
     private mutating func watch(_ key: TopicIDPartition, in image: ClusterImage) {
@@ -69,7 +76,10 @@ struct LogReporter {
         }
         watched.remove(key)
         refusals[key] = nil
-        formerHighWatermarks[key] = nil
+        let state = image.partitions[key]
+        if state?.replicas.contains(broker) != true { losses[key] = nil }
+        // This leader may have other records at those offsets.
+        if state?.uncleanEpoch != nil { losses[key]?.highWatermark = 0 }
         return nil
     }
 
@@ -92,14 +102,17 @@ struct LogReporter {
         var reports: [LogReport] = []
         for key in keys.sorted() {
             guard let state = stateToReport(of: key, in: image) else { continue }
-            let former = formerHighWatermarks[key] ?? 0
+            let former = losses[key]?.highWatermark ?? 0
             if corrupt.contains(key) {
                 reports.append(
                     LogReport(
                         partition: key, leaderEpoch: state.leaderEpoch, condition: .corrupt, end: 0,
                         highWatermark: former, epochs: []))
             } else if var report = replica(key)?.logReport(in: state.leaderEpoch) {
-                report.highWatermark = max(report.highWatermark, former)
+                if report.condition == .restarted {
+                    report.highWatermark = max(report.highWatermark, former)
+                    if losses[key]?.isTotal == true { report.condition = .refilling }
+                }
                 if refusals[key] != nil { report.condition = .refusedTruncation }
                 reports.append(report)
             } else if new.contains(key) {

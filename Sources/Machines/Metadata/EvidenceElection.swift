@@ -69,8 +69,9 @@ struct EvidenceElection {
         let isLossKnown = reports.contains {
             $0.log.highWatermark > best.log.end && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
         }
+        let lostCount = reports.count - electable.count { $0.log.condition != .refilling }
         // With write caching, every replica may have lost its tail to a power failure.
-        if hasAllReports, reports.count - electable.count <= 1, !isLossKnown || rules.cachesWrites {
+        if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
             return winner(best, isUnclean: rules.cachesWrites)
         }
         // No replica can have more than the last leader had (KIP-966).

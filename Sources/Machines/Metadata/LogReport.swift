@@ -11,6 +11,8 @@ package struct LogReport: Equatable, Sendable {
         case corrupt
         /// The replica refused to truncate committed records that its leader lacks.
         case refusedTruncation
+        /// The log was lost and re-created, and has not been in the ISR since.
+        case refilling
     }
 
     package struct EpochEnd: Equatable, Sendable {
