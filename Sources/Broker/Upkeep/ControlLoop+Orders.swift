@@ -24,7 +24,7 @@ extension ControlLoop {
     }
 
     func beginOrders() {
-        if let work = orders.takeNext(now: now.timestamp) { begin(work) }
+        while let work = orders.takeNext(now: now) { begin(work) }
     }
 
     func ended(_ work: DirectoryWork) {

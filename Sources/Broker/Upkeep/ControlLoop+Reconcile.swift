@@ -161,7 +161,7 @@ extension ControlLoop {
         if Int(index) == topic.partitions.count { topic.partitions.append(nil) }
         guard state.replicas.contains(broker.config.nodeID) else { return }
         let place = state.directory(on: broker.config.nodeID)
-        guard let chosen = directories.choose(for: place) else {
+        guard let chosen = directories.choose(for: place, isStalled: { orders.isStalled($0, at: now.instant) }) else {
             let why = "the log directory that holds it is not there: \(place.map(\.description) ?? "none")"
             let partition = offline(id, topic.id, directories[0].disk, why)
             upkeep.add(partition, in: 0, now: now)

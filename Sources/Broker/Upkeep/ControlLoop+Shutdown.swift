@@ -25,7 +25,7 @@ extension ControlLoop {
         if isStopped { return }
         isStopped = true
         // What came up until now is closed with the rest; what did not, the next start brings about.
-        if let work = orders.giveUp() { ended(work) }
+        for work in orders.giveUp() { ended(work) }
         stopMoving()
         var closed: [[(partition: TopicPartition, topicID: TopicID, marks: LogMarks)]] = []
         var isClean: [Bool] = []

@@ -75,42 +75,77 @@ struct DirectoryOrder: Sendable {
     }
 }
 
-/// What the reconciler has ordered, and is not done yet.
+/// The pending orders, in one queue per disk, so that a hung disk delays no other.
 ///
-/// All of it goes one by one, in the order in which it was ordered: so a deleted topic's directories are out of the way before a new
-/// topic of its name has its own made.
+/// Orders for the same partition name also keep their sequence across disks: the old directory must be out of the way before
+/// a new one is created, or a start could pick the wrong one.
 struct DirectoryOrders {
-    private var underWay: DirectoryWork?
-    private var waiting: [DirectoryWork] = []
+    private struct Queue {
+        let disk: BrokerDisk
+        var running: (work: DirectoryWork, stallsAt: Instant)?
+        var waiting: [DirectoryWork] = []
+    }
+
+    /// A partition name with queued orders on one disk, and the orders that wait for those.
+    private struct Claim {
+        let disk: BrokerDisk
+        var queued = 0
+        var blocked: [DirectoryOrder] = []
+    }
+
+    static let stallMs: Int64 = 5000
+
+    private var queues: [Queue] = []
+    private var claims: [TopicPartition: Claim] = [:]
 
     mutating func add(_ order: DirectoryOrder) {
-        if let last = waiting.last, last.orders.count < ControlLoop.sliceSteps {
+        var claim = claims.removeValue(forKey: order.partition) ?? Claim(disk: order.disk)
+        defer { claims[order.partition] = claim }
+        guard claim.disk === order.disk, claim.blocked.isEmpty else { return claim.blocked.append(order) }
+        claim.queued += 1
+        let index = queues.firstIndex { $0.disk === order.disk } ?? queues.count
+        if index == queues.count { queues.append(Queue(disk: order.disk)) }
+        if let last = queues[index].waiting.last, last.orders.count < ControlLoop.sliceSteps {
             last.orders.append(order)
         } else {
-            waiting.append(DirectoryWork(order))
+            queues[index].waiting.append(DirectoryWork(order))
         }
     }
 
-    /// The next piece of work; nil while one is under way, and when there is none.
-    mutating func takeNext(now: Timestamp) -> DirectoryWork? {
-        guard underWay == nil, !waiting.isEmpty else { return nil }
-        let next = waiting.removeFirst()
-        next.now = now
-        underWay = next
+    /// The next work for an idle disk.
+    mutating func takeNext(now: Moment) -> DirectoryWork? {
+        guard let index = queues.firstIndex(where: { $0.running == nil && !$0.waiting.isEmpty }) else { return nil }
+        let next = queues[index].waiting.removeFirst()
+        next.now = now.timestamp
+        queues[index].running = (next, now.instant.adding(milliseconds: Self.stallMs))
         return next
     }
 
     mutating func ended(_ work: DirectoryWork) {
-        invariant(work === underWay, "orders were carried out that were not under way")
-        underWay = nil
+        guard let index = queues.firstIndex(where: { $0.running?.work === work }) else {
+            invariantFailed("orders were carried out that were not under way")
+        }
+        queues[index].running = nil
+        for order in work.orders {
+            claims[order.partition]?.queued -= 1
+            guard let claim = claims[order.partition], claim.queued == 0 else { continue }
+            claims[order.partition] = nil
+            for blocked in claim.blocked { add(blocked) }
+        }
+    }
+
+    func isStalled(_ disk: BrokerDisk, at now: Instant) -> Bool {
+        queues.first { $0.disk === disk }?.running.map { $0.stallsAt <= now } ?? false
     }
 
     /// The broker stops: no directory is changed once this returns.
     /// - Returns: what was under way, as far as it came.
-    mutating func giveUp() -> DirectoryWork? {
-        underWay?.giveUp()
-        waiting = []
-        return underWay
+    mutating func giveUp() -> [DirectoryWork] {
+        claims = [:]
+        for index in queues.indices { queues[index].waiting = [] }
+        let running = queues.compactMap { $0.running?.work }
+        for work in running { work.giveUp() }
+        return running
     }
 }
 

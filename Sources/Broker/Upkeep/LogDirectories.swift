@@ -64,7 +64,8 @@ struct LogDirectories: RandomAccessCollection, MutableCollection {
     /// The directory by its id; for one not chosen yet that with the fewest partitions among those that may be written.
     ///
     /// - Parameter isElsewhereToo: other brokers have the partition: then one whose directory is gone for good begins anew in another.
-    func choose(for place: UUID128?, isElsewhereToo: Bool = false) -> Int? {
+    /// - Parameter isStalled: such a disk, like a slow one, is avoided if there is a choice.
+    func choose(for place: UUID128?, isElsewhereToo: Bool = false, isStalled: (BrokerDisk) -> Bool = { _ in false }) -> Int? {
         if let place, place != ReplicaDirectory.unassigned, place != ReplicaDirectory.migrating {
             if let index = entries.firstIndex(where: { $0.disk.directoryID == place && !$0.isOffline }) { return index }
             // It may be on one that cannot be opened now.
@@ -74,6 +75,7 @@ struct LogDirectories: RandomAccessCollection, MutableCollection {
             entries.indices.filter { isAllowed(entries[$0]) }.min { entries[$0].partitionCount < entries[$1].partitionCount }
         }
         let hasRoom = { (entry: Entry) in entry.disk.standing == .open || entry.disk.standing == .throttled }
+        if let index = best({ hasRoom($0) && !$0.isCordoned && !$0.pace.isSlow && !isStalled($0.disk) }) { return index }
         return best { hasRoom($0) && !$0.isCordoned } ?? best(hasRoom) ?? best { !$0.isOffline }
     }
 }
