@@ -9,7 +9,8 @@ struct FileTable {
     /// A directory by its path, so that renaming it costs nothing per file below.
     final class Folder {
         var path: String
-        var slots: [Int32] = []
+        /// The newest slot of each file name. Further ids of the file follow through `Slot.next`.
+        var slots: [String: Int32] = [:]
         init(_ path: String) { self.path = path }
     }
 
@@ -20,6 +21,7 @@ struct FileTable {
         var descriptor: Int32 = -1
         var ringIndex: Int32 = -1  // Its place in `ring`, when it holds a descriptor.
         var pins: Int32 = 0
+        var next: Int32?
         var wasUsed = false
         var isDirty = false
     }
@@ -107,17 +109,16 @@ struct FileTable {
     /// Forgets every id of that file.
     mutating func forget(path: String) -> [Int32] {
         let (parent, name) = Self.split(path)
-        guard let folder = folders[parent] else { return [] }
-        return folder.slots.filter { slots[Int($0)].name == name }.compactMap { forget(Int($0)) }
+        return chain(from: folders[parent]?.slots[name]).compactMap { forget(Int($0)) }
     }
 
     /// Forgets every id below that directory.
     mutating func forget(below path: String) -> [Int32] {
-        foldersAtOrBelow(path).flatMap(\.slots).compactMap { forget(Int($0)) }
+        foldersAtOrBelow(path).flatMap(\.slots.values).flatMap { chain(from: $0) }.compactMap { forget(Int($0)) }
     }
 
     mutating func forgetAll() -> [Int32] {
-        Array(folders.values).flatMap(\.slots).compactMap { forget(Int($0)) }
+        folders.values.flatMap(\.slots.values).flatMap { chain(from: $0) }.compactMap { forget(Int($0)) }
     }
 
     /// Files keep their ids when they, or a directory above them, get a new name. Whoever had the new name is
@@ -126,7 +127,7 @@ struct FileTable {
         if path == newPath { return [] }
         let closed = forget(path: newPath)
         let (parent, name) = Self.split(path)
-        for slot in folders[parent]?.slots.filter({ slots[Int($0)].name == name }) ?? [] {
+        for slot in chain(from: folders[parent]?.slots[name]) {
             displace(Int(slot))
             place(Int(slot), at: newPath)
         }
@@ -156,6 +157,11 @@ struct FileTable {
         return folder.isEmpty ? slots[index].name : "\(folder)/\(slots[index].name)"
     }
 
+    private func chain(from first: Int32?) -> [Int32] {
+        guard let first else { return [] }
+        return Array(sequence(first: first) { slots[Int($0)].next })
+    }
+
     private mutating func place(_ index: Int, at path: String) {
         let (parent, name) = Self.split(path)
         let folder: Folder
@@ -166,14 +172,19 @@ struct FileTable {
             folders[parent] = folder
             if parent.contains("/") { nestedFolders += 1 }
         }
-        folder.slots.append(Int32(index))
+        slots[index].next = folder.slots.updateValue(Int32(index), forKey: name)
         slots[index].folder = folder
         slots[index].name = name
     }
 
     private mutating func displace(_ index: Int) {
         let folder = slots[index].folder!
-        folder.slots.remove(at: folder.slots.firstIndex(of: Int32(index))!)
+        let (name, next) = (slots[index].name, slots[index].next)
+        if let previous = chain(from: folder.slots[name]).first(where: { slots[Int($0)].next == Int32(index) }) {
+            slots[Int(previous)].next = next
+        } else {
+            folder.slots[name] = next
+        }
         if folder.slots.isEmpty {
             folders[folder.path] = nil
             if folder.path.contains("/") { nestedFolders -= 1 }

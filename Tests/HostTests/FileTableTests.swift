@@ -1,0 +1,36 @@
+import Ports
+import Testing
+import Vocabulary
+
+@testable import Host
+
+struct FileTableTests {
+    @Test func `all ids of a file follow its renames and removal`() throws {
+        var generator = SeededGenerator(seed: 1)
+        var table = FileTable(descriptorsMax: 1000)
+        var model: [(file: FileID, path: String)] = []
+        var surplus: [Int32] = []
+        for descriptor in 0..<500 as Range<Int32> {
+            let paths = ["a/x", "a/y", "b/x"].shuffled(using: &generator)
+            switch Int.random(in: 0..<16, using: &generator) {
+            case 0:
+                _ = table.forget(path: paths[0])
+                model.removeAll { $0.path == paths[0] }
+            case 1:
+                _ = table.forget(below: "a")
+                model.removeAll { $0.path.hasPrefix("a/") }
+            case 2:
+                _ = table.rename(paths[0], to: paths[1])
+                model.removeAll { $0.path == paths[1] }
+                model = model.map { ($0.file, $0.path == paths[0] ? paths[1] : $0.path) }
+            case 3..<6 where !model.isEmpty:
+                _ = table.forget(model.remove(at: Int.random(in: model.indices, using: &generator)).file)
+            default:
+                model.append(
+                    (table.insert(path: paths[0], descriptor: descriptor, surplus: &surplus), paths[0]))
+            }
+            try #require(table.descriptorCount == model.count)
+            try #require(model.allSatisfy { table.path(of: $0.file) == $0.path })
+        }
+    }
+}
