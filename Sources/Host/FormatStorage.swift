@@ -21,7 +21,7 @@ final class FormatStorage {
 
     init(_ member: StorageFormat.Member) throws(SettingsProblems) {
         self.member = member
-        let disks = member.settings.logDirs.map(PosixDisk.inspect)
+        let disks = member.settings.logDirs.map(ReadOnlyDisk.init)
         if let refusal = disks.compactMap(DirectoryOwnership.kafkaRefusal).first {
             throw SettingsProblems(problems: [SettingsProblem(place: member.file, message: refusal)])
         }

@@ -179,7 +179,7 @@ package final class Node: Sendable {
     static func checkDirectories(_ settings: BrokerSettings) throws(SettingsProblems) {
         do throws(StartError) {
             try DirectoryCheck.run(
-                config: settings.broker, disks: settings.logDirs.map(PosixDisk.inspect), journals: settings.journalDirs.map(PosixDisk.inspect))
+                config: settings.broker, disks: settings.logDirs.map(ReadOnlyDisk.init), journals: settings.journalDirs.map(ReadOnlyDisk.init))
         } catch {
             throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
         }

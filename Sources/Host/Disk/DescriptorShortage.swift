@@ -7,6 +7,19 @@ enum DescriptorShortage {
     /// One second in all. An event loop may be the caller, and it must return to closing connections.
     static let pausesMax = 50
 
+    /// - Parameter call: returns a descriptor for the path, or -1 and sets `errno`.
+    static func open(_ path: String, freeDescriptor: () -> Bool, by call: (String) -> Int32) throws(DiskError)
+        -> Int32
+    {
+        try retry(freeDescriptor: freeDescriptor) { () throws(DiskError) in
+            while true {
+                let descriptor = call(path)
+                if descriptor >= 0 { return descriptor }
+                if errno != EINTR { throw PosixDisk.error("open", path) }
+            }
+        }
+    }
+
     /// - Parameter freeDescriptor: closes a cached descriptor; false if there is none to close.
     static func retry<Value>(
         freeDescriptor: () -> Bool, pause: () -> Void = { usleep(pauseMicroseconds) },

@@ -1,39 +1,8 @@
-import CLinux
 import Glibc
 import Ports
 
-/// Directories as trees: making, listing and removing them.
+/// Directories as trees: listing and removing them.
 extension PosixDisk {
-    /// Makes the directory and those above it, and fsyncs the parent of each one that it makes.
-    static func makePath(_ path: String) throws(DiskError) {
-        if mkdir(path, 0o755) == 0 { return try syncParent(of: path) }
-        if errno == EEXIST {
-            // A directory that was never locked may have been made by a script a moment ago.
-            if access("\(path)/\(DirectoryLock.fileName)", F_OK) != 0 { try syncParent(of: path) }
-            return
-        }
-        guard errno == ENOENT else { throw error("mkdir", path) }
-        let (parent, name) = FileTable.split(path)
-        guard !parent.isEmpty, !name.isEmpty else { throw error("mkdir", path) }
-        try makePath(parent)
-        if mkdir(path, 0o755) != 0, errno != EEXIST { throw error("mkdir", path) }
-        try syncParent(of: path)
-    }
-
-    private static func syncParent(of path: String) throws(DiskError) {
-        let parent = path + "/.."
-        let descriptor = nt_open_directory(parent)
-        guard descriptor >= 0 else {
-            if errno == EACCES { return }
-            throw error("open", parent)
-        }
-        defer { Glibc.close(descriptor) }
-        // The parent of a mount point may be on a read-only file system.
-        while fsync(descriptor) != 0, errno != EINVAL, errno != EROFS {
-            if errno != EINTR { throw error("fsync", parent) }
-        }
-    }
-
     static func entries(of path: String) throws(DiskError) -> [DirectoryEntry] {
         guard let stream = opendir(path) else { throw error("list", path) }
         defer { closedir(stream) }

@@ -6,51 +6,35 @@ import Vocabulary
 
 /// One log directory on a real file system. See `Disk` for what each call promises.
 ///
-/// Unsafe pointers stay in this file and `PosixDisk+Cache.swift`. After a failed sync every call throws
-/// `.offline`, for good; after `release` too.
+/// After a failed sync every call throws `.offline`, for good; after `release` too.
 package final class PosixDisk: Disk {
     package let name: String
     private let lock: Mutex<DirectoryLock?>
     private let rootDescriptor: Int32
     private let files: Mutex<FileTable>
-    private let isOffline = Atomic(false)
-    /// The failed sync. Later errors quote it, because any of them may be the first to be logged.
-    private let failure = Mutex<DiskError?>(nil)
-    private let isReadOnly: Bool
-    package let isSyncAllReliable = KernelRelease.running.reportsSyncfsErrors
-    /// Descriptors that write past the page cache; -1 where the file system cannot.
-    private let directDescriptors = Mutex<[FileID: Int32]>([:])
+    private let offline = OfflineLatch()
+    private let directDescriptors = DirectDescriptors()
+    package let isSyncAllReliable: Bool
 
     /// Opens the directory, makes it when it is not there, and locks it for this process.
     /// - Parameter descriptorsMax: how many files may be open at once.
-    package init(_ path: String, descriptorsMax: Int = 1024) throws(DiskError) {
+    package convenience init(_ path: String, descriptorsMax: Int = 1024) throws(DiskError) {
+        try self.init(path, descriptorsMax: descriptorsMax, kernel: .running, creator: DirectoryCreator())
+    }
+
+    init(_ path: String, descriptorsMax: Int, kernel: KernelRelease, creator: DirectoryCreator) throws(DiskError) {
         name = path
-        isReadOnly = false
-        try Self.makePath(path)
+        isSyncAllReliable = kernel.reportsSyncfsErrors
+        try creator.create(path)
         lock = Mutex(try DirectoryLock(directory: path))
         rootDescriptor = nt_open_directory(path)
         guard rootDescriptor >= 0 else { throw Self.error("open", path) }
         files = Mutex(FileTable(descriptorsMax: descriptorsMax))
     }
 
-    private init(readOnly path: String, rootDescriptor: Int32) {
-        name = path
-        isReadOnly = true
-        lock = Mutex(nil)
-        self.rootDescriptor = rootDescriptor
-        files = Mutex(FileTable(descriptorsMax: 8))
-    }
-
-    /// For finding out whose a directory is: it is neither created nor locked, and files are opened read-only.
-    static func inspect(_ path: String) -> any Disk {
-        let descriptor = nt_open_directory(path)
-        guard descriptor >= 0 else { return UnusableDisk(path, error("open", path)) }
-        return PosixDisk(readOnly: path, rootDescriptor: descriptor)
-    }
-
     deinit {
         for descriptor in files.withLock({ $0.forgetAll() }) { Glibc.close(descriptor) }
-        closeDirectDescriptors()
+        directDescriptors.closeAll()
         Glibc.close(rootDescriptor)
     }
 
@@ -58,37 +42,24 @@ package final class PosixDisk: Disk {
     ///
     /// Only when no other thread calls any more: none may write what is not ours by then.
     package func release() {
-        isOffline.store(true, ordering: .releasing)
+        offline.set()
         let descriptors = files.withLock { files in
             invariant(!files.isInUse, "\(name) is let go of while its files are in use")
             return files.forgetAll()
         }
         for descriptor in descriptors { Glibc.close(descriptor) }
-        closeDirectDescriptors()
+        directDescriptors.closeAll()
         lock.withLock { $0 = nil }
-    }
-
-    private func closeDirectDescriptors() {
-        directDescriptors.withLock { descriptors in
-            for descriptor in descriptors.values where descriptor >= 0 { Glibc.close(descriptor) }
-            descriptors = [:]
-        }
     }
 
     /// For a few files that are written to for as long as the broker runs. Stays open until then.
     func directDescriptor(of file: FileID) -> Int32? {
         if hasFailed { return nil }
-        let descriptor = directDescriptors.withLock { descriptors in
-            if let known = descriptors[file] { return known }
-            let new = files.withLock { $0.path(of: file) }.map { nt_open_direct(full($0)) } ?? -1
-            if new >= 0 || errno != EMFILE && errno != ENFILE { descriptors[file] = new }
-            return new
-        }
-        return descriptor < 0 ? nil : descriptor
+        return directDescriptors.descriptor(of: file) { files.withLock { $0.path(of: file) }.map(full) }
     }
 
     /// A sync failed: nothing here can be trusted to reach the disk any more. Or the directory was let go of.
-    package var hasFailed: Bool { isOffline.load(ordering: .relaxed) }
+    package var hasFailed: Bool { offline.isSet }
     package var openDescriptors: Int { files.withLock { $0.descriptorCount } }
 
     // MARK: - Files
@@ -120,7 +91,7 @@ package final class PosixDisk: Disk {
         try withDescriptor(file, "write", writes: true) { descriptor throws(DiskError) in
             let code =
                 pieces.count == 1
-                ? Self.writeAll(pieces[0], descriptor, position) : Self.writeAll(pieces, descriptor, position)
+                ? PositionalIO.writeAll(pieces[0], descriptor, position) : PositionalIO.writeAll(pieces, descriptor, position)
             if code != 0 { throw self.error("write", file, code) }
         }
     }
@@ -129,14 +100,8 @@ package final class PosixDisk: Disk {
         _ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer
     ) throws(DiskError) -> Int {
         try withDescriptor(file, "read") { descriptor throws(DiskError) in
-            var done = 0
-            while done < buffer.count {
-                let count = pread(
-                    descriptor, buffer.baseAddress! + done, buffer.count - done, Int(position) + done)
-                if count == 0 { break }
-                if count > 0 { done += count } else if errno != EINTR { throw self.error("read", file) }
-            }
-            return done
+            guard let count = PositionalIO.readAll(into: buffer, descriptor, position) else { throw self.error("read", file) }
+            return count
         }
     }
 
@@ -172,7 +137,7 @@ package final class PosixDisk: Disk {
             do throws(DiskError) {
                 try withDescriptor(file, "fdatasync", syncs: true) { descriptor throws(DiskError) in
                     while fdatasync(descriptor) != 0 {
-                        if errno != EINTR { throw self.failedForGood(self.error("fdatasync", file)) }
+                        if errno != EINTR { throw self.offline.fail(self.error("fdatasync", file)) }
                     }
                 }
             } catch {
@@ -184,7 +149,7 @@ package final class PosixDisk: Disk {
             let descriptor = try openDescriptor(path) { nt_open_directory($0) }
             defer { Glibc.close(descriptor) }
             while fsync(descriptor) != 0 {
-                if errno != EINTR { throw failedForGood(Self.error("fsync", full(path))) }
+                if errno != EINTR { throw offline.fail(Self.error("fsync", full(path))) }
             }
         }
     }
@@ -193,7 +158,7 @@ package final class PosixDisk: Disk {
     package func syncAll() throws(DiskError) {
         try checkOnline("syncfs", name)
         while nt_syncfs(rootDescriptor) != 0 {
-            if errno != EINTR { throw failedForGood(Self.error("syncfs", name)) }
+            if errno != EINTR { throw offline.fail(Self.error("syncfs", name)) }
         }
     }
 
@@ -248,12 +213,7 @@ package final class PosixDisk: Disk {
         return stat(full(path), &facts) == 0
     }
 
-    /// The device number can change at a reboot and the ctime by chown, so neither is part of it.
-    package func fileIdentity(_ path: String) -> UInt64? {
-        var (inode, birth): (UInt64, UInt64) = (0, 0)
-        guard nt_file_origin(full(path), &inode, &birth) == 0 else { return nil }
-        return (inode &* 0x9E37_79B9_7F4A_7C15) ^ birth
-    }
+    package func fileIdentity(_ path: String) -> UInt64? { FileOrigin(full(path))?.identity }
 
     // MARK: - Within
 
@@ -309,18 +269,11 @@ package final class PosixDisk: Disk {
     }
 
     private func openDescriptor(_ path: String, create: Bool, exclusive: Bool) throws(DiskError) -> Int32 {
-        try openDescriptor(path) { isReadOnly ? nt_open_read_only($0) : nt_open($0, create ? 1 : 0, exclusive ? 1 : 0) }
+        try openDescriptor(path) { nt_open($0, create ? 1 : 0, exclusive ? 1 : 0) }
     }
 
     private func openDescriptor(_ path: String, by open: (String) -> Int32) throws(DiskError) -> Int32 {
-        let path = full(path)
-        return try retryingShortage { () throws(DiskError) in
-            while true {
-                let descriptor = open(path)
-                if descriptor >= 0 { return descriptor }
-                if errno != EINTR { throw Self.error("open", path) }
-            }
-        }
+        try DescriptorShortage.open(full(path), freeDescriptor: closeCachedDescriptor, by: open)
     }
 
     private func retryingShortage<Value>(_ call: () throws(DiskError) -> Value) throws(DiskError) -> Value {
@@ -336,14 +289,7 @@ package final class PosixDisk: Disk {
     private func knows(_ file: FileID) -> Bool { files.withLock { $0.path(of: file) } != nil }
 
     private func checkOnline(_ operation: String, _ path: String) throws(DiskError) {
-        guard hasFailed else { return }
-        throw DiskError(.offline, operation, full(path), detail: failure.withLock { $0.map { "after \($0)" } } ?? "")
-    }
-
-    private func failedForGood(_ error: DiskError) -> DiskError {
-        failure.withLock { $0 = $0 ?? error }
-        isOffline.store(true, ordering: .releasing)
-        return error
+        if offline.isSet { throw offline.error(operation, full(path)) }
     }
 
     func full(_ path: String) -> String { path.isEmpty ? name : "\(name)/\(path)" }
@@ -362,51 +308,5 @@ package final class PosixDisk: Disk {
             default: .io(code)
             }
         return DiskError(reason, operation, path, detail: "\(String(cString: strerror(code))), errno \(code)")
-    }
-
-    private static func writeAll(_ piece: UnsafeRawBufferPointer, _ descriptor: Int32, _ position: Int64)
-        -> Int32
-    {
-        var done = 0
-        while done < piece.count {
-            let count = pwrite(
-                descriptor, piece.baseAddress! + done, piece.count - done, Int(position) + done)
-            if count >= 0 { done += count } else if errno != EINTR { return errno }
-        }
-        return 0
-    }
-
-    private static func writeAll(
-        _ pieces: [UnsafeRawBufferPointer], _ descriptor: Int32, _ position: Int64
-    ) -> Int32 {
-        var position = position
-        var next = 0  // First piece not written whole,
-        var skipped = 0  // and how much of it was.
-        let width = min(pieces.count, 1024)  // IOV_MAX
-        return withUnsafeTemporaryAllocation(of: iovec.self, capacity: width) { vector in
-            while next < pieces.count {
-                var count = 0
-                while count < width, next + count < pieces.count {
-                    let piece = UnsafeMutableRawBufferPointer(mutating: pieces[next + count])
-                    let skip = count == 0 ? skipped : 0
-                    vector[count] = iovec(
-                        iov_base: piece.baseAddress.map { $0 + skip }, iov_len: piece.count - skip)
-                    count += 1
-                }
-                var written = pwritev(descriptor, vector.baseAddress!, Int32(count), Int(position))
-                if written < 0 {
-                    if errno == EINTR { continue }
-                    return errno
-                }
-                position += Int64(written)
-                while next < pieces.count, written >= pieces[next].count - skipped {
-                    written -= pieces[next].count - skipped
-                    skipped = 0
-                    next += 1
-                }
-                skipped += written
-            }
-            return 0
-        }
     }
 }

@@ -15,6 +15,8 @@ package final class SimulatedDisk: Disk {
     }
 
     package let name: String
+    /// False imitates Linux before 5.8 when write-back fails: `syncAll` succeeds and makes nothing durable.
+    package let isSyncAllReliable: Bool
     private let state = Mutex(State())
 
     struct State: Sendable {
@@ -49,7 +51,10 @@ package final class SimulatedDisk: Disk {
         let path: String
     }
 
-    package init(name: String = "/simulated") { self.name = name }
+    package init(name: String = "/simulated", isSyncAllReliable: Bool = true) {
+        self.name = name
+        self.isSyncAllReliable = isSyncAllReliable
+    }
 
     /// Locks, and types the throw: `Mutex.withLock` passes the body's error type on.
     func with<R: Sendable>(_ body: (inout sending State) throws(DiskError) -> sending R) throws(DiskError)
@@ -234,6 +239,7 @@ extension SimulatedDisk {
     package func reserve(_ file: FileID, upTo size: Int64) {}
 
     package func syncAll() throws(DiskError) {
+        guard isSyncAllReliable else { return }
         try with { state throws(DiskError) in
             try state.begin(.sync, "")
             for inode in state.files.keys { state.files[inode]!.sync() }

@@ -21,6 +21,7 @@ package final class WatchedDisk<Watched: Disk>: Disk {
     private func tell(_ operation: DiskOperation) { watcher.withLock { $0 }?(operation) }
 
     package var name: String { disk.name }
+    package var isSyncAllReliable: Bool { disk.isSyncAllReliable }
     package func list(_ directory: String) throws(DiskError) -> [DirectoryEntry] { try disk.list(directory) }
     package func createDirectory(_ path: String) throws(DiskError) { try disk.createDirectory(path) }
     package func removeDirectory(_ path: String) throws(DiskError) { try disk.removeDirectory(path) }
