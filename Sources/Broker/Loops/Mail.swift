@@ -59,6 +59,8 @@ package enum ControlMessage: Sendable {
     case stopsSoon
     /// A follower got records from that offset on that make no sense.
     case suspected(Partition, from: Offset)
+    /// Records of a response could not be read from this segment.
+    case segmentUnreadable(any Disk, FileID)
     /// A leader here says who is in sync: the controller is to agree.
     case isrProposed(PartitionProposal)
     /// A follower kept committed records that the leader of that epoch lacks.

@@ -1,4 +1,5 @@
 package import CommitLog
+import Ports
 import Synchronization
 package import Vocabulary
 
@@ -43,6 +44,7 @@ extension Partition {
             case .failure(let failure):
                 (error, message) = (.kafkaStorageError, "\(failure)")
                 if case .corrupted = failure { isDamaged = true }
+                if case .disk(let cause) = failure, case .io = cause.reason { isDamaged = true }
             }
         }
     }

@@ -1,5 +1,6 @@
 import Loops
 import Partitions
+import Ports
 import Serving
 import Vocabulary
 
@@ -12,6 +13,7 @@ struct Scrubbing {
     var nextRound: Instant?
     /// Where followers found what makes no sense; looked at with the next step.
     var suspects: [(partition: Partition, from: Offset)] = []
+    var unreadable = UnreadableSegments()
     var mended = 0
     var lost = 0
 
@@ -25,6 +27,7 @@ struct Scrubbing {
 extension ControlLoop {
     /// Once a second: the next few MiB.
     func scrubIfDue() {
+        for (partition, offset) in scrubbing.unreadable.take(among: upkeep.partitions()) { scrubbing.suspect(partition, offset) }
         let intervalMs = topicConfigs.integer(ofBroker: "log.scrub.interval.ms", else: 0)
         if let scrub = scrubbing.current { return scrubbing.isPaused ? scrubMore(scrub) : () }
         if !scrubbing.suspects.isEmpty { return scrubMore(LogScrub([])) }
@@ -48,12 +51,16 @@ extension ControlLoop {
 
     func ended(_ scrub: LogScrub) {
         if let (disk, error) = scrub.failure { failed(disk, error) }
-        for partition in scrub.corruptCompacted where partition.offlineReason == nil {
+        for (partition, readError) in scrub.needingCopy where partition.offlineReason == nil {
             replaceCorruptLeader(partition)
-            guard partition.offlineReason != nil else { continue }
-            log(
-                .error, "A compacted log is corrupt; another replica takes over, and this one is copied again.",
-                [("topic", partition.id.topic), ("partition", String(partition.id.partition))])
+            let fields = [("topic", partition.id.topic), ("partition", String(partition.id.partition))]
+            if let readError {
+                let message = partition.offlineReason == nil
+                    ? "A log cannot be read; check the disk." : "A log cannot be read; another replica takes over, and this one is copied again."
+                log(.error, message, fields + [("reason", "\(readError)")])
+            } else if partition.offlineReason != nil {
+                log(.error, "A compacted log is corrupt; another replica takes over, and this one is copied again.", fields)
+            }
         }
         scrubbing.isPaused = true
         guard scrub.phase == .done else { return }

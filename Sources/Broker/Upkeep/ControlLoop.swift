@@ -115,6 +115,7 @@ package final class ControlLoop {
         case .journalFills(let disk): settle(disk)
         case .stopsSoon: handOver()
         case .isrProposed(let proposal): isrProposals.append(proposal)
+        case .segmentUnreadable(let disk, let file): scrubbing.unreadable.add(file, on: disk)
         case .suspected(let partition, let offset): scrubbing.suspect(partition, offset)
         case .truncationRefused(let partition, let epoch): logReporter.noteRefusal(of: partition.key, epoch: epoch, in: image)
         case .quorum(let news): heard(news)

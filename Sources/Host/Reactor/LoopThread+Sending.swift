@@ -212,6 +212,7 @@ extension LoopThread {
                 "position": "\(region.position)",
                 "error": "\(error.map { "\($0)" } ?? "the file is shorter than it was")",
             ])
+        context.post(.control(.segmentUnreadable(region.disk, region.file)))
         return .gone
     }
 }

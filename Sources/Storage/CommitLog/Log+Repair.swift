@@ -29,16 +29,42 @@ extension Log {
             let segment = segments.first(where: { $0.path == damage.path }), damage.position + Int64(batch.count) <= segment.size
         else { return false }
         do throws(DiskError) {
-            // Where compaction has been it may be longer or shorter there than here.
-            let end = damage.position + Int64(batch.count)
-            if end < segment.size {
-                let next = try disk.readBytes(segment.log, at: end, count: Int(min(segment.size - end, Int64(BatchHeader.byteCount))))
-                guard let following = try? BatchHeader(next.span.bytes, at: 0), following.baseOffset >= header.nextOffset else { return false }
+            let place = damage.position..<damage.position + Int64(batch.count)
+            let isLast = try isFollowed(header, at: place.upperBound, in: segment)
+            if !isLast {
+                // The corruption may extend into the next batch, as it usually does when a whole block is lost.
+                guard try fits(header, at: place, in: segment) else { return false }
+                reader.setPartialRepair((segment.log, place))
             }
             try disk.writeBytes(batch, to: segment.log, at: damage.position)
+            if isLast { reader.setPartialRepair(nil) }
             try disk.sync(.file(segment.log))
         } catch {
             throw .disk(error)
+        }
+        return true
+    }
+
+    /// Whether the segment ends at `position`, or continues there with a later batch.
+    private func isFollowed(_ batch: BatchHeader, at position: Int64, in segment: Segment) throws(DiskError) -> Bool {
+        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+        switch try scanner.header(at: position) {
+        case .end: return true
+        case .batch(let next): return next.baseOffset >= batch.nextOffset
+        case .damaged: return false
+        }
+    }
+
+    /// Whether the batch can be written without harming an intact one. After compaction its size can differ between replicas.
+    private func fits(_ batch: BatchHeader, at place: Range<Int64>, in segment: Segment) throws(DiskError) -> Bool {
+        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+        let segmentEnd = endOffset(ofSegment: segmentIndex(for: segment.baseOffset)).value
+        guard batch.baseOffset < batch.nextOffset, batch.nextOffset < segmentEnd else { return false }
+        let offsets = batch.baseOffset + 1..<segmentEnd
+        for start in place.lowerBound + 1...place.upperBound {
+            guard let bytes = try scanner.bytes(at: start, count: MemoryLayout<Int64>.size) else { break }
+            guard offsets.contains(Int64(bigEndian: bytes.loadUnaligned(as: Int64.self))) else { continue }
+            if case .batch = try scanner.checkedHeader(at: start) { return false }
         }
         return true
     }

@@ -142,6 +142,7 @@ package struct LogLookUp: Sendable {
                 }
             }
         }
+        if let end = reader.repairLimit(after: place.position, in: segment.log) { count = min(count, Int(end - place.position)) }
         return .slice(
             LogSlice(
                 file: segment.log, position: place.position, byteCount: count,

@@ -1,3 +1,4 @@
+import Ports
 import Vocabulary
 
 /// Which records are wanted.
@@ -24,6 +25,8 @@ extension LogReader {
         var lastAborted: Int64 = -1
         /// How often something was taken from the log's end: a look-up that began before must not answer from another history.
         var cuts = 0
+        /// The batch that was repaired last, while the bytes after it are still corrupt.
+        var partialRepair: (file: FileID, batch: Range<Int64>)?
 
         var endOffset: Offset { segments.last?.endOffset ?? 0 }
     }

@@ -1,4 +1,4 @@
-import Ports
+package import Ports
 import Synchronization
 package import Vocabulary
 
@@ -23,6 +23,11 @@ package final class LogReader: Sendable {
     package var cutCount: Int { view.withLock { $0.cuts } }
     /// The leader epochs of what may be read.
     package var history: LogHistory { view.withLock { LogHistory(epochs: $0.epochs, endOffset: $0.endOffset) } }
+
+    /// The base offset of the first segment that is one of these files.
+    package func firstBaseOffset(of files: Set<FileID>) -> Offset? {
+        view.withLock { $0.segments }.first { files.contains($0.log) }?.baseOffset
+    }
 
     package enum Located: Sendable {
         /// Nothing may be read there yet, or the first batch is larger than `maxBytes`.
@@ -114,6 +119,29 @@ extension LogReader {
             view.segments[last].size = size
             view.segments[last].endOffset = endOffset
             view.segments[last].maxTimestamp = maxTimestamp
+            view.places.append(batches)
+            view.epochs = epochs
+            return true
+        }
+    }
+
+    func setPartialRepair(_ repair: (file: FileID, batch: Range<Int64>)?) { view.withLock { $0.partialRepair = repair } }
+
+    /// Where a read from `position` must end because of a repair in progress. Zeros after a valid batch can crash a client.
+    func repairLimit(after position: Int64, in file: FileID) -> Int64? {
+        guard let repair = view.withLock({ $0.partialRepair }), repair.file == file else { return nil }
+        return [repair.batch.lowerBound, repair.batch.upperBound].first { $0 > position }
+    }
+
+    var segmentCount: Int { view.withLock { $0.segments.count } }
+
+    /// Replaces the last segment with `tail`: that segment as it was sealed, and the new ones.
+    /// - Returns: false if `tail` starts with another segment, in which case nothing changes.
+    func rolled(_ tail: [SegmentView], epochs: LeaderEpochs, appended batches: [Boundaries.Recent]) -> Bool {
+        view.withLock { view in
+            guard view.segments.last?.log == tail.first?.log else { return false }
+            view.segments.removeLast()
+            view.segments += tail
             view.places.append(batches)
             view.epochs = epochs
             return true

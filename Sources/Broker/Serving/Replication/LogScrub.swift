@@ -25,8 +25,8 @@ package final class LogScrub: Work, @unchecked Sendable {
     package private(set) var mended = 0
     /// Batches that no other replica could give, or that the disk does not let us read.
     package private(set) var lost = 0
-    /// Compacted logs with a corrupt batch, which only a whole new copy repairs.
-    package private(set) var corruptCompacted: [Partition] = []
+    /// Logs that only a whole new copy repairs: unreadable ones, and compacted ones with a corrupt batch.
+    package private(set) var needingCopy: [(partition: Partition, readError: DiskError?)] = []
     package private(set) var failure: (disk: BrokerDisk, error: DiskError)?
 
     private var waiting: [(partition: Partition, from: Offset)]
@@ -46,7 +46,7 @@ package final class LogScrub: Work, @unchecked Sendable {
     /// Somebody found records from that offset on that make no sense: they come first. Not while it runs.
     package func begin(with partition: Partition, from offset: Offset) { waiting.append((partition, offset)) }
 
-    package func goOn() { (phase, corruptCompacted) = (.reading, []) }
+    package func goOn() { (phase, needingCopy) = (.reading, []) }
 
     /// From where on another replica is to be asked: it may have deleted the batch's first records, too.
     var wantedOffset: Offset { max(damage?.offset ?? 0, partition?.reader?.startOffset ?? 0) }
@@ -94,7 +94,7 @@ package final class LogScrub: Work, @unchecked Sendable {
                     leave()
                 // Replicas compact for themselves: what another has would not fit.
                 case .damaged(_, let end) where isCompacted:
-                    corruptCompacted.append(partition)
+                    needingCopy.append((partition, nil))
                     lost += 1
                     segmentEnd = end
                     skipSegment()
@@ -105,7 +105,10 @@ package final class LogScrub: Work, @unchecked Sendable {
                 }
             } catch {
                 // One sector that cannot be read is no reason to give up the whole directory: its other logs serve on.
-                if case .disk(let error) = error, case .io = error.reason { lost += 1 }
+                if case .disk(let error) = error, case .io = error.reason {
+                    lost += 1
+                    needingCopy.append((partition, error))
+                }
                 leave()  // Or it was cut meanwhile: the next round sees it.
             }
         }
