@@ -11,6 +11,22 @@ enum ChecksummedFile {
         return output.bytes
     }
 
+    /// Decodes concatenated results of `encode`, up to the first one that is torn or corrupt.
+    static func decodeSequence<Value>(_ bytes: [UInt8], _ fields: (inout FieldReader) throws -> Value)
+        -> [Value]
+    {
+        var input = FieldReader(bytes)
+        var values: [Value] = []
+        while !input.isAtEnd {
+            let start = input.at
+            guard (try? input.version()) != nil, let value = try? fields(&input) else { break }
+            let checksum = bytes[start..<input.at].withUnsafeBytes { crc32c($0) }
+            guard (try? input.integer(UInt32.self)) == checksum else { break }
+            values.append(value)
+        }
+        return values
+    }
+
     /// - Returns: nil if the bytes are corrupt, shortened or of an unknown version.
     static func decode<Value>(_ bytes: [UInt8], _ fields: (inout FieldReader) throws -> Value) -> Value? {
         let body = bytes.dropLast(4)

@@ -23,13 +23,14 @@ struct Inventory {
 
     init(_ entries: [DirectoryEntry]) {
         for entry in entries where !entry.isDirectory { sort(entry.name) }
-        for offset in indexes where !segments.contains(offset) && !swapped.contains(offset) {
+        let bases = Set(segments + swapped)
+        for offset in indexes where !bases.contains(offset) {
             debris.append(LogPaths.file("", offset, ".index"))
         }
-        for offset in timeIndexes where !segments.contains(offset) && !swapped.contains(offset) {
+        for offset in timeIndexes where !bases.contains(offset) {
             debris.append(LogPaths.file("", offset, ".timeindex"))
         }
-        for offset in abortedIndexes where !segments.contains(offset) && !swapped.contains(offset) {
+        for offset in abortedIndexes where !bases.contains(offset) {
             debris.append(LogPaths.file("", offset, ".txnindex"))
         }
         debris = debris.map { $0.hasPrefix("/") ? String($0.dropFirst()) : $0 }.sorted()

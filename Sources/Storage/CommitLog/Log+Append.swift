@@ -117,7 +117,7 @@ extension Log {
         let isShown = reader.grew(
             active.log, size: active.size, endOffset: endOffset, maxTimestamp: active.maxTimestamp, by: fresh,
             epochs: epochs)
-        if isShown { fresh.removeAll(keepingCapacity: true) } else { show() }
+        if isShown { fresh.removeAll(keepingCapacity: true) } else { showRolled() }
     }
 
     private func mustRoll(

@@ -42,6 +42,7 @@ extension Log {
     }
 
     func dropIndexes(of segment: Segment) throws(DiskError) {
+        manifest.needsFullUpdate = true
         try segment.index.open(disk)
         try segment.times.open(disk)
         try segment.index.truncate(toCount: 0, disk)

@@ -45,8 +45,15 @@ extension Log {
         } catch {
             throw .disk(error)
         }
-        show()
+        showRolled()
         return true
+    }
+
+    /// Like `show`, after nothing but appends and rolls. The cost does not depend on the number of older segments.
+    func showRolled() {
+        let tail = segments.indices.dropFirst(reader.segmentCount - 1).map { segments[$0].view(endOffset: endOffset(ofSegment: $0)) }
+        guard reader.rolled(tail, epochs: epochs, appended: fresh) else { return show() }
+        fresh.removeAll(keepingCapacity: true)
     }
 
     /// Writes the producers' state as of the log's end, unless that snapshot is there.

@@ -23,7 +23,7 @@ extension Log {
             try takeSnapshot()
             recovery = endOffset
         }
-        if checkpoint || dirt.isDirectoryDirty { try updateManifest() }
+        if checkpoint || dirt.isDirectoryDirty, try !extendManifest() { try updateManifest() }
         let number = dirt.nextNumber
         dirt.nextNumber += 1
         let epochs = try writeEpochs(number)

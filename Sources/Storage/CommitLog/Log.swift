@@ -125,6 +125,7 @@ package final class Log: @unchecked Sendable {
 
     /// Shows readers the log as it is now. For all that changes it; appends have a quicker way where they can.
     func show() {
+        manifest.needsFullUpdate = true
         showTransactions()
         var end = endOffset
         var views: [SegmentView] = []
@@ -139,7 +140,7 @@ package final class Log: @unchecked Sendable {
     }
 
     func writeMetadata() throws(DiskError) {
-        let text = PartitionMetadata.encode(topicID)
+        let text = PartitionMetadata.encode(topicID, partition: checkpoints == nil ? nil : topicPartition.partition)
         dirt.add(try disk.writeWhole(directory + "/" + LogPaths.metadata, text), temporary: true)
         dirt.isDirectoryDirty = true
     }
@@ -168,8 +169,20 @@ package final class Log: @unchecked Sendable {
 }
 
 /// Kafka's `partition.metadata`: `version: 0` and `topic_id: ...` (KIP-516).
+///
+/// A third line, which Kafka and older releases ignore, tells the partitions of one topic apart.
 enum PartitionMetadata {
-    static func encode(_ topicID: TopicID) -> [UInt8] { Array("version: 0\ntopic_id: \(topicID)\n".utf8) }
+    private static let partitionKey = "partition: "
+
+    static func encode(_ topicID: TopicID, partition: Int32?) -> [UInt8] {
+        Array(("version: 0\ntopic_id: \(topicID)\n" + (partition.map { "\(partitionKey)\($0)\n" } ?? "")).utf8)
+    }
+
+    /// Nil if the line is missing or incomplete.
+    static func partition(in bytes: [UInt8]) -> Int32? {
+        String(decoding: bytes, as: UTF8.self).split(separator: "\n", omittingEmptySubsequences: false).dropLast()
+            .first { $0.hasPrefix(partitionKey) }.flatMap { Int32($0.dropFirst(partitionKey.count)) }
+    }
 
     static func decode(_ bytes: [UInt8]) -> TopicID? {
         guard let text = String(validating: bytes, as: UTF8.self) else { return nil }

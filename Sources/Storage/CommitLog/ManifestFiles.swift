@@ -3,8 +3,9 @@ import Vocabulary
 
 /// The files that hold one log's `SegmentManifest`.
 ///
-/// Each change writes a new generation. Older ones are removed once it is durable, and the newest readable
-/// one counts. Having no manifest is always safe: it only weakens `SegmentCheck`.
+/// A roll appends to the newest generation, and any other change writes a new one. Older ones are removed
+/// once it is durable, and the newest readable one counts.
+/// Having no manifest is always safe: it only weakens `SegmentCheck`.
 struct ManifestFiles {
     /// `manifest.<generation>.<first offset>.tmp`.
     ///
@@ -37,6 +38,12 @@ struct ManifestFiles {
     private(set) var isNewestReadable = true
     /// The highest generation so far.
     private(set) var generation = 0
+    /// A segment that `current` lists as sealed may have changed.
+    var needsFullUpdate = true
+    /// Where the newest generation ends.
+    private var appendPosition: Int64 = 0
+    /// Bounds the file's size. It is 0 for a loaded file, whose end may be torn.
+    private var appendsLeft = 0
 
     init(disk: any Disk, directory: String) {
         self.disk = disk
@@ -73,7 +80,9 @@ struct ManifestFiles {
     mutating func write(_ manifest: SegmentManifest, firstOffset: Offset) throws(DiskError) -> FileID? {
         let name = Name(generation: generation + 1, firstOffset: firstOffset)
         do {
-            let file = try disk.writeWhole(path(name), manifest.encode())
+            let bytes = manifest.encode()
+            let file = try disk.writeWhole(path(name), bytes)
+            (appendPosition, appendsLeft) = (Int64(bytes.count), manifest.entries.count)
             generation = name.generation
             names.append(name)
             current = manifest
@@ -84,6 +93,28 @@ struct ManifestFiles {
             try removeAll()
             return nil
         }
+    }
+
+    /// Extends the newest generation. The caller fsyncs and closes the file.
+    /// - Returns: nil if a new generation must be written instead.
+    fileprivate mutating func append(_ tail: [SegmentManifest.Entry]) throws(DiskError) -> FileID? {
+        guard appendsLeft > 0, let name = names.last else { return nil }
+        let bytes = SegmentManifest(entries: tail).encode()
+        var opened: FileID?
+        do {
+            let file = try disk.open(path(name), .existing)
+            opened = file
+            try disk.writeBytes(bytes, to: file, at: appendPosition)
+        } catch {
+            if let opened { disk.close(opened) }
+            appendsLeft = 0
+            guard error.isResourceShortage || error.reason == .notFound else { throw error }
+            return nil
+        }
+        appendPosition += Int64(bytes.count)
+        appendsLeft -= 1
+        current?.extend(with: tail)
+        return opened
     }
 
     func openNewest() throws(DiskError) -> FileID? {
@@ -114,6 +145,7 @@ struct ManifestFiles {
         for name in names { try disk.remove(path(name)) }
         names = []
         current = nil
+        appendsLeft = 0
     }
 
     /// Durably removes the manifest, before a change that would look like a loss.
@@ -125,6 +157,33 @@ struct ManifestFiles {
 }
 
 extension Log {
+    /// Records appends and rolls without visiting the older segments. The next sync makes them durable.
+    /// - Returns: false if `updateManifest` is needed.
+    func extendManifest() throws(DiskError) -> Bool {
+        guard !manifest.needsFullUpdate, manifest.current?.replacement == announcedCompaction?.entry,
+            let count = manifest.current?.entries.count, let last = manifest.current?.entries.last,
+            count <= segments.count, segments[count - 1].baseOffset == last.baseOffset,
+            let tail = try manifestEntries(from: count - 1)
+        else { return false }
+        if tail == [last] { return true }
+        guard let file = try manifest.append(tail) else { return false }
+        dirt.add(file, temporary: true)
+        return true
+    }
+
+    /// - Returns: nil if descriptors ran out.
+    private func manifestEntries(from first: Int) throws(DiskError) -> [SegmentManifest.Entry]? {
+        do throws(DiskError) {
+            return try (first..<segments.count).map { index throws(DiskError) in
+                let end = index == segments.count - 1 ? nil : endOffset(ofSegment: index)
+                return try SegmentManifest.Entry(segments[index], end: end, disk)
+            }
+        } catch {
+            guard error.isResourceShortage else { throw error }
+            return nil
+        }
+    }
+
     /// Writes the manifest if it has changed. The next sync makes it durable.
     func updateManifest(force: Bool = false) throws(DiskError) {
         // The metadata log has no checkpoints; the quorum verifies it.
@@ -132,22 +191,17 @@ extension Log {
         // The recovery point says all there is to say about most small logs.
         let isTrivial = segments.count == 1 && active.baseOffset == 0 && active.aborted.count == 0
         if isTrivial, manifest.firstOffset == nil { return }
-        var entries: [SegmentManifest.Entry] = []
-        do throws(DiskError) {
-            for (index, segment) in segments.enumerated() {
-                entries.append(
-                    try .init(segment, end: segment === active ? nil : endOffset(ofSegment: index), disk))
-            }
-        } catch {
-            guard error.isResourceShortage else { throw error }
+        guard let entries = try manifestEntries(from: 0) else {
             dirt.isDirectoryDirty = true
             return try manifest.removeAll()
         }
         let next = SegmentManifest(entries: entries, replacement: announcedCompaction?.entry)
-        guard force || next != manifest.current else { return }
-        dirt.isDirectoryDirty = true
-        if let file = try manifest.write(next, firstOffset: segments[0].baseOffset) {
-            dirt.add(file, temporary: true)
+        if force || next != manifest.current {
+            dirt.isDirectoryDirty = true
+            if let file = try manifest.write(next, firstOffset: segments[0].baseOffset) {
+                dirt.add(file, temporary: true)
+            }
         }
+        manifest.needsFullUpdate = false
     }
 }

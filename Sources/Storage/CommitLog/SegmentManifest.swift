@@ -35,6 +35,11 @@ struct SegmentManifest: Equatable {
         entries.insert(entry, at: entries.firstIndex(sortedWhere: { $0.baseOffset > entry.baseOffset }))
     }
 
+    /// Replaces the entry of the formerly active segment with `tail`, which starts at that segment.
+    mutating func extend(with tail: [Entry]) {
+        entries.replaceSubrange(entries.indices.suffix(1), with: tail)
+    }
+
     func encode() -> [UInt8] {
         ChecksummedFile.encode { output in
             output.put(entries) { $1.write(to: &$0) }
@@ -42,10 +47,14 @@ struct SegmentManifest: Equatable {
         }
     }
 
+    /// A file holds a whole manifest, followed by the tails that were appended to it.
     static func decode(_ bytes: [UInt8]) -> SegmentManifest? {
-        ChecksummedFile.decode(bytes) { input in
+        let records = ChecksummedFile.decodeSequence(bytes) { input in
             SegmentManifest(entries: try input.array(Entry.read), replacement: try input.optional(Entry.read))
         }
+        var manifest = records.first
+        for tail in records.dropFirst() { manifest?.extend(with: tail.entries) }
+        return manifest
     }
 }
 
