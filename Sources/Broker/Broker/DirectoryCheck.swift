@@ -55,6 +55,11 @@ package enum DirectoryCheck {
         } catch {
             throw StartError("\(disk.name) cannot be read: \(error)")
         }
+        if (try? DirectoryOwnership.hasBeenUsed(disk)) == true {
+            throw StartError(
+                "\(disk.name) holds data but no meta.properties, so its owner is unknown. Restore that file, "
+                    + "or move everything out of the directory, \(rejoin(clusterID)).")
+        }
         throw StartError(
             "\(disk.name) is not formatted. A broker that belongs to a quorum needs formatted storage. "
                 + "Check log.dirs and that the volume is mounted. For a new cluster, run 'needletail format'. "
@@ -64,7 +69,8 @@ package enum DirectoryCheck {
     private static func mismatch(_ disk: any Disk, _ difference: String, _ config: BrokerConfig) -> StartError
     {
         StartError(
-            "\(disk.name)/meta.properties says \(difference): the directory belongs to another broker or cluster. "
+            "\(disk.name)/\(LogDirectory.identitySource(of: disk)) says \(difference): "
+                + "the directory belongs to another broker or cluster. "
                 + "Nothing was changed. Mount this broker's own volume, or correct the configuration."
                 + replacement(config))
     }

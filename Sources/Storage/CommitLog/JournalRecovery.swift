@@ -120,7 +120,10 @@ package struct JournalRecovery {
         if let known = places[key] { return known }
         let path = key.partition.description + "/" + LogPaths.metadata
         var isHere = false
-        if let metadata = try disk.readWhole(path) { isHere = PartitionMetadata.decode(metadata) == key.topicID }
+        if let metadata = try disk.readWhole(path) {
+            let owner = PartitionMetadata.partition(in: metadata) ?? key.partition.partition
+            isHere = PartitionMetadata.decode(metadata) == key.topicID && owner == key.partition.partition
+        }
         let place = Place(
             isHere: isHere, marks: checkpoints.marks(of: key.partition, key.topicID),
             cut: checkpoints.cut(of: key.partition, key.topicID))

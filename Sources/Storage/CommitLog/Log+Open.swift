@@ -17,7 +17,7 @@ extension Log {
         let directory = topicPartition.description
         do {
             let inventory = Inventory(try disk.list(directory))
-            let (id, isWritten) = try findTopicID(disk, directory, inventory, expected: topicID)
+            let (id, isWritten) = try findTopicID(disk, topicPartition, inventory, expected: topicID)
             var start = start
             // On a full disk, only the manifest has recorded a deletion.
             if let first = inventory.manifests.map(\.firstOffset).max() { start.logStartOffset = max(first, start.logStartOffset ?? 0) }
@@ -56,13 +56,20 @@ extension Log {
     }
 
     private static func findTopicID(
-        _ disk: any Disk, _ directory: String, _ inventory: Inventory, expected: TopicID?
+        _ disk: any Disk, _ partition: TopicPartition, _ inventory: Inventory, expected: TopicID?
     ) throws -> (TopicID, isWritten: Bool) {
-        let path = directory + "/" + LogPaths.metadata
+        let path = partition.description + "/" + LogPaths.metadata
         guard inventory.hasMetadata, let bytes = try disk.readWhole(path),
             let found = PartitionMetadata.decode(bytes)
         else { return (expected ?? .zero, false) }
-        guard let expected, expected != .zero, expected != found else { return (found, true) }
-        throw LogError.inconsistentTopicID(path: path, expected: expected, found: found)
+        if let expected, expected != .zero, expected != found {
+            throw LogError.inconsistentTopicID(path: path, expected: expected, found: found)
+        }
+        if let owner = PartitionMetadata.partition(in: bytes), owner != partition.partition {
+            throw LogError.corrupted(
+                path: path, offset: 0, position: 0,
+                detail: "the directory holds partition \(owner); if there is no other replica, rename it back, or delete this file to accept it")
+        }
+        return (found, true)
     }
 }

@@ -75,17 +75,26 @@ package final class LogDirectory: Sendable {
         try readIdentity(disk).identity
     }
 
+    /// The name of the file that `identity(of:)` goes by, for messages.
+    package static func identitySource(of disk: any Disk) -> String {
+        (try? readIdentity(disk))?.isIntact == false ? StorageEpochFile.fileName : DirectoryIdentity.fileName
+    }
+
     /// Falls back to the copy in `storage-epoch` if `meta.properties` is not intact.
     private static func readIdentity(_ disk: any Disk) throws(LogDirectoryError) -> (identity: DirectoryIdentity?, isIntact: Bool) {
         do {
             guard let bytes = try disk.readWhole(DirectoryIdentity.fileName) else {
                 return (try StorageEpochFile.read(from: disk)?.identity, false)
             }
+            let copy = try StorageEpochFile.read(from: disk)?.identity
             do throws(LogDirectoryError) {
-                return (try DirectoryIdentity.decode(bytes, path: disk.name + "/" + DirectoryIdentity.fileName), true)
+                let stated = try DirectoryIdentity.decode(bytes, path: disk.name + "/" + DirectoryIdentity.fileName)
+                // The cluster knows the directory id as that broker's, so editing node.id does not change the owner.
+                if let copy, copy.directoryID == stated.directoryID, copy.nodeID != stated.nodeID { return (copy, false) }
+                return (stated, true)
             } catch {
-                guard let copy = try StorageEpochFile.read(from: disk) else { throw error }
-                return (copy.identity, false)
+                guard let copy else { throw error }
+                return (copy, false)
             }
         } catch let error as DiskError {
             throw .disk(error)
