@@ -10,7 +10,7 @@ extension ControlLoop {
             let allows = request.ticket.apiVersion == 0 ? update.allowDowngrade : update.upgradeType > 1
             return FeatureUpdate(name: update.feature, level: update.maxVersionLevel, allowsDowngrade: allows)
         }
-        submit(.updateFeatures(updates, validateOnly: message.validateOnly), deadline: request.deadline) { [unowned self] outcome in
+        let finish = { [unowned self] (outcome: CommandOutcome) in
             var response = UpdateFeaturesResponse()
             switch outcome {
             case .done: break
@@ -27,5 +27,10 @@ extension ControlLoop {
             }
             reply(request.ticket, response)
         }
+        if let unknown = message.featureUpdates.first(where: { !(1...3).contains($0.upgradeType) }) {
+            let reason = "Unknown upgrade type \(unknown.upgradeType). Use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)."
+            return finish(.refused(MetadataError(.invalidUpdateVersion, reason)))
+        }
+        submit(.updateFeatures(updates, validateOnly: message.validateOnly), deadline: request.deadline, finish: finish)
     }
 }
