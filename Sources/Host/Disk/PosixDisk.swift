@@ -6,7 +6,7 @@ import Vocabulary
 
 /// One log directory on a real file system. See `Disk` for what each call promises.
 ///
-/// After a failed sync every call throws `.offline`, for good; after `release` too.
+/// After a failed sync or `release`, every later call throws `.offline`.
 package final class PosixDisk: Disk {
     package let name: String
     private let lock: Mutex<DirectoryLock?>
