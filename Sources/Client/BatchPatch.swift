@@ -23,7 +23,7 @@ package enum BatchPatch {
 
     /// Changes anything behind the checksum and sums up anew.
     package static func write(_ batch: inout [UInt8], _ change: (UnsafeMutableRawBufferPointer) -> Void) {
-        invariant(batch.count >= BatchHeader.byteCount, "a batch of \(batch.count) bytes")
+        invariant(batch.count >= BatchHeader.byteCount, "a batch of \(batch.count) bytes is shorter than its header")
         batch.withUnsafeMutableBytes { bytes in
             change(bytes)
             let crc = crc32c(UnsafeRawBufferPointer(rebasing: bytes[BatchHeader.checksummedFrom...]))

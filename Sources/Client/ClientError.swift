@@ -35,10 +35,10 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .unreachable(let reason): reason
-        case .timedOut: "the broker did not answer in time"
+        case .timedOut: "the broker did not respond in time"
         case .unsupported(let apiKey):
-            "the broker serves no version of \(Self.name(ofAPI: apiKey)) that this client speaks"
-        case .malformed(let what): "the broker's answer is malformed: \(what)"
+            "the broker and this client have no version of \(Self.name(ofAPI: apiKey)) in common"
+        case .malformed(let what): "malformed response from the broker: \(what)"
         case .broker(let code, let message?) where !message.isEmpty: "\(code.name): \(message)"
         case .broker(let code, _): code.name
         }

@@ -94,7 +94,7 @@ extension Cluster {
                 let queue = peer.queue
                 peers[target]!.queue = []
                 metadata.isWanted = true
-                for item in queue { fail(item.token, .unreachable("no such broker is known")) }
+                for item in queue { fail(item.token, .unreachable("the broker is not in the cluster metadata")) }
                 continue
             }
             lastLink += 1
@@ -127,7 +127,7 @@ extension Cluster {
                 && (owners[id].flatMap { peers[$0]?.retryAt } ?? .distantFuture) <= now
             guard isOpeningLate || (link.deadline ?? .distantFuture) <= now else { continue }
             effects.append(.close(id))
-            lost(id, isOpeningLate ? .unreachable("no answer to the connection attempt") : .timedOut, at: now)
+            lost(id, isOpeningLate ? .unreachable("the connection attempt timed out") : .timedOut, at: now)
         }
         for target in peers.keys.sorted(by: { order($0) < order($1) }) {
             let late = peers[target]!.queue.filter { $0.deadline <= now }

@@ -74,7 +74,7 @@ extension Consumer {
         lane.finishIfThere()
         lanes[part.place] = lane
         if end == 0, !part.records.isEmpty {
-            giveUp(part.place, .malformed("no whole batch in \(part.records.count) bytes"), &effects)
+            giveUp(part.place, .malformed("no complete batch in \(part.records.count) bytes"), &effects)
         }
     }
 

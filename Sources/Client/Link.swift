@@ -73,13 +73,13 @@ package struct Link: Sendable {
     /// Whose answer the frame is, and where its body begins.
     /// - Throws: `.malformed`; the connection must be closed.
     package mutating func match(_ frame: RawSpan) throws(ClientError) -> (waiting: Waiting, bodyAt: Int) {
-        guard answered < waiting.count else { throw .malformed("an answer to nothing") }
+        guard answered < waiting.count else { throw .malformed("no request is in flight") }
         let next = waiting[answered]
         var at = 0
         do {
             let correlationID = try readInt32(frame, &at)
             guard correlationID == next.correlationID else {
-                throw ClientError.malformed("answer \(correlationID) instead of \(next.correlationID)")
+                throw ClientError.malformed("correlation id \(correlationID), expected \(next.correlationID)")
             }
             if next.flexible { try skipTags(frame, &at) }
         } catch let error as ClientError {

@@ -7,7 +7,7 @@ extension Producer {
         var refresh = false
         for (index, serial) in request.batches {
             guard let answer = answers.first(where: { $0.place == lanes[index].place }) else {
-                settle(index, serial, .malformed("no answer for \(lanes[index].place)"), &effects, at: now)
+                settle(index, serial, .malformed("no result for \(lanes[index].place)"), &effects, at: now)
                 continue
             }
             switch answer.error {

@@ -109,7 +109,7 @@ extension Producer {
     private mutating func renumber(_ index: Int, _ effects: inout [Effect]) {
         for batch in lanes[index].sealed where batch.isInDoubt && batch.sequence >= 0 {
             finish(
-                index, batch.serial, offset: -1, error: .unreachable("it is not known whether it was stored"),
+                index, batch.serial, offset: -1, error: .unreachable("the batch may or may not have been written"),
                 &effects)
         }
         identity = .none  // Those were not a reason to drain once more.

@@ -52,7 +52,7 @@ package final class ReceiveBuffer {
     private func frameLength() throws(ClientError) -> Int? {
         guard end - start >= 4 else { return nil }
         let length = Int(Int32(bigEndian: memory.loadUnaligned(fromByteOffset: start, as: Int32.self)))
-        guard length >= 4, length <= frameBytesMax else { throw .malformed("a frame of \(length) bytes") }
+        guard length >= 4, length <= frameBytesMax else { throw .malformed("invalid frame size \(length)") }
         return length
     }
 

@@ -133,10 +133,10 @@ def check(flights, records) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--bootstrap", default="127.0.0.1:9092", metavar="HOST:PORT")
-    parser.add_argument("--topic", help="another topic than 'flights', which is made anew at each run")
+    parser.add_argument("--topic", help="a new topic to use (default: 'flights', which each run deletes and re-creates)")
     parser.add_argument("--compression", default="zstd", choices=["none", "gzip", "snappy", "lz4", "zstd"])
     parser.add_argument("--needletail", default=".build-release/release/needletail", metavar="PROGRAM",
-                        help="the program whose 'consume' reads the flights back too; empty to leave it out")
+                        help="the needletail binary that also reads the flights back; empty to skip that step")
     options = parser.parse_args()
     topic = options.topic or "flights"
 

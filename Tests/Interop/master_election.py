@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Elects a master among programs: whoever holds the ephemeral znode /clusterx/master_ip is it, and its data says where.
+"""Elects a master with the ephemeral znode /clusterx/master_ip, whose data is the master's address.
 
     Tests/Interop/master_election.py --zookeeper 127.0.0.1:2181 --address 10.0.0.1      (one terminal)
     Tests/Interop/master_election.py --zookeeper 127.0.0.1:2181 --address 10.0.0.2      (another)
 
-The first is the master; the second watches the znode. Kill the first (kill -9 too): its session ends within the session timeout, the
-znode goes with it, and the second takes over. Any ZooKeeper client does the same in its language; this one is kazoo, unmodified.
+The first becomes the master, and the second watches the znode. Kill the first: when its session expires, the znode is
+deleted and the second takes over. The client is unmodified kazoo.
 """
 import argparse
 import threading
@@ -58,8 +58,8 @@ class Candidate:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--zookeeper", default="127.0.0.1:2181", help="servers: HOST:PORT,HOST:PORT")
-    parser.add_argument("--address", required=True, help="what the others shall know this program by")
-    parser.add_argument("--timeout", type=float, default=4.0, help="seconds until a dead master's znode goes")
+    parser.add_argument("--address", required=True, help="the address that this candidate publishes as master")
+    parser.add_argument("--timeout", type=float, default=4.0, help="session timeout in seconds")
     options = parser.parse_args()
     Candidate(options.zookeeper, options.address, options.timeout).run()
 

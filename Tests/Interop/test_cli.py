@@ -49,9 +49,9 @@ def test_a_topics_life(tool, topic):
 
 def test_topic_errors_are_one_line_and_say_what(tool, topic):
     tool("topic", "create", topic)
-    assert f"{topic} exists already; 'needletail topic alter' changes it" in tool("topic", "create", topic, fails=True)
+    assert f"{topic} already exists; use 'needletail topic alter'" in tool("topic", "create", topic, fails=True)
     tool("topic", "create", topic, "--if-not-exists")
-    missing = "topic no-such does not exist; 'needletail topic list' shows those that do"
+    missing = "topic no-such does not exist; run 'needletail topic list' to list the topics"
     for command in (("topic", "delete"), ("topic", "describe"), ("consume",)):
         assert missing in tool(*command, "no-such", fails=True)
     assert missing in tool("topic", "alter", "no-such", "--config", "retention.ms=1", fails=True)
@@ -155,7 +155,7 @@ def test_consume_errors(tool, topic):
     assert "no-such" in tool("consume", "no-such", fails=True)
     tool("topic", "create", topic)
     assert "7" in tool("consume", topic, "--partition", 7, fails=True)
-    assert "there is no such offset" in tool("consume", topic, "--from", 1, fails=True)
+    assert "offset out of range" in tool("consume", topic, "--from", 1, fails=True)
 
 
 def test_too_large_a_record_is_said_and_the_rest_delivered(broker, topic):

@@ -114,7 +114,7 @@ def test_a_cluster_starts_again_with_the_same_voters_and_no_other_number(cluster
     assert voters() == before
     assert cluster.stop() == 0
     other = needletail("dev", "--brokers", 2, "--data", cluster.directory)
-    assert other.returncode == 1 and "holds a cluster of 3: start it with --brokers 3" in other.stderr
+    assert other.returncode == 1 and "holds a cluster of 3 brokers; start it with --brokers 3" in other.stderr
     alone = needletail("dev", "--data", cluster.directory)
     assert alone.returncode == 1 and "holds a cluster of 3" in alone.stderr
 

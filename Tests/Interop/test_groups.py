@@ -221,8 +221,8 @@ def test_a_group_in_use_is_not_reset(broker, topic):
     try:
         eventually(lambda: consumer.poll(0.1), 20, what="a record")
         refused = needletail("group", "reset", "busy", "--topic", topic, "--to", "earliest", "-b", broker.bootstrap)
-        assert refused.returncode == 1 and "has members" in refused.stderr
-        assert "has members" in needletail("group", "delete", "busy", "-b", broker.bootstrap).stderr
+        assert refused.returncode == 1 and "has active members" in refused.stderr
+        assert "has active members" in needletail("group", "delete", "busy", "-b", broker.bootstrap).stderr
     finally:
         consumer.close()
 

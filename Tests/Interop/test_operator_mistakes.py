@@ -20,7 +20,7 @@ def test_a_broker_unregistered_too_early_is_reported_and_can_still_be_drained(ne
 
     output = cluster.tool("cluster", "unregister", 3, code=0)
     assert "still assigned 2 replicas" in output and "1 offline partition: alone-0." in output
-    assert "there is no broker 9" in cluster.tool("cluster", "drain", 9, code=1)
+    assert "broker 9 does not exist" in cluster.tool("cluster", "drain", 9, code=1)
 
     log = tmp_path / "drain.log"
     command = [binary(), "cluster", "drain", "3", "--parallel", "1", "-b", cluster.servers[0].bootstrap]

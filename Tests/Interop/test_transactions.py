@@ -222,7 +222,7 @@ def test_the_tool_finds_and_ends_what_hangs(make_broker):
     assert [(one["transactionalId"], one["state"]) for one in listed] == [("payments", "Ongoing")]
     described = json.loads(needletail("transaction", "describe", "payments", "--json", *at).stdout)
     assert described["partitions"] == [{"topic": "orders", "partition": 0}]
-    assert "no transaction hangs" in needletail("transaction", "list", "--hanging", "--silent-for", "0", *at).stdout
+    assert "no hanging transactions" in needletail("transaction", "list", "--hanging", "--silent-for", "0", *at).stdout
     assert needletail("transaction", "abort", "payments", *at).returncode == 0
     with pytest.raises(KafkaException):
         producer.commit_transaction(15)
@@ -236,7 +236,7 @@ def test_the_tool_finds_and_ends_what_hangs(make_broker):
     assert [(one["topic"], one["partition"]) for one in found] == [("orders", 0)]
     start = str(found[0]["startOffset"])
     assert needletail("transaction", "abort", "--topic", "orders", "--partition", "0", "--start-offset", start, *at).returncode == 0
-    assert "no transaction hangs" in needletail("transaction", "list", "--hanging", "--silent-for", "0", *at).stdout
+    assert "no hanging transactions" in needletail("transaction", "list", "--hanging", "--silent-for", "0", *at).stdout
     Producer({"bootstrap.servers": broker.bootstrap}).produce("orders", b"after")
     unknown = needletail("transaction", "describe", "nobody", *at)
-    assert unknown.returncode == 1 and "there is no transactional id nobody" in unknown.stderr
+    assert unknown.returncode == 1 and "transactional id nobody does not exist" in unknown.stderr

@@ -69,7 +69,7 @@ def test_kinds_of_nodes(znode):
     assert good(znode("create", "/n-", "--sequential")) == "/n-0000000001\n"
     assert good(znode("create", "/c", "--container")) == "/c\n"
     assert good(znode("create", "/t", "--ttl-ms", 60000)) == "/t\n"
-    assert good(znode("create", "/t", "--if-not-exists")) == "/t exists already\n"
+    assert good(znode("create", "/t", "--if-not-exists")) == "/t already exists\n"
 
 
 def test_errors_are_one_line_and_an_exit_code(znode):

@@ -78,7 +78,7 @@ def work(*place: str) -> None:
             while True:
                 worker.step()
         except KafkaException as error:
-            print(f"begins anew: {error}", file=sys.stderr)
+            print(f"restarting after an error: {error}", file=sys.stderr)
 
 
 def run(bootstrap: str, orders: int, workers: int, kills: int, timeout: float = 180, replicas: int = -1, disturb=lambda: None) -> tuple[Counter, Counter]:
@@ -130,7 +130,7 @@ def main() -> None:
     parser.add_argument("--bootstrap", default="127.0.0.1:9092")
     parser.add_argument("--orders", type=int, default=20_000)
     parser.add_argument("--workers", type=int, default=3)
-    parser.add_argument("--kill", type=int, default=2, help="how many workers die")
+    parser.add_argument("--kill", type=int, default=2, help="number of workers to kill")
     parser.add_argument("--be-worker", nargs=4, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.be_worker:

@@ -98,7 +98,7 @@ def main() -> None:
     parser.add_argument("--bootstrap", default="127.0.0.1:9092")
     parser.add_argument("--tasks", type=int, default=20000)
     parser.add_argument("--workers", type=int, default=4)
-    parser.add_argument("--kill", type=int, default=2, help="how many workers die")
+    parser.add_argument("--kill", type=int, default=2, help="number of workers to kill")
     parser.add_argument("--protocol", choices=["classic", "consumer"], default="classic")
     parser.add_argument("--be-worker", nargs=3, help=argparse.SUPPRESS)
     options = parser.parse_args()

@@ -28,7 +28,7 @@ extension ZooKeeperClient {
     }
 
     mutating func greeted(_ frame: RawSpan) throws(ClientError) {
-        guard connection!.phase == .greeting else { throw .malformed("an answer to nothing") }
+        guard connection!.phase == .greeting else { throw .malformed("no request is in flight") }
         let response: ConnectResponse
         do throws(WireError) {
             var at = 0

@@ -41,10 +41,10 @@ extension ZooKeeperClient {
         guard
             let place = waiting[answered...].firstIndex(where: { isOurs ? $0.xid == header.xid : $0.xid >= 0 }
             )
-        else { throw .malformed("an answer to nothing") }
+        else { throw .malformed("no request is in flight") }
         let request = waiting[place]
         guard request.xid == header.xid else {
-            throw .malformed("answer \(header.xid) instead of \(request.xid)")
+            throw .malformed("xid \(header.xid), expected \(request.xid)")
         }
         if place > answered {
             waiting.remove(at: place)

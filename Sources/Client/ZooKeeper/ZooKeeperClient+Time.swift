@@ -11,7 +11,7 @@ extension ZooKeeperClient {
         guard let connection, let deadline = silenceDeadline else { return }
         if now >= deadline {
             effects.append(.close(connection.link))
-            return lost("the server did not answer in time", at: now)
+            return lost("the server did not respond in time", at: now)
         }
         if let due = pingDue, now >= due { send(.ping, xid: Xid.ping, token: nil) }
     }

@@ -8,15 +8,16 @@ import Vocabulary
 /// `needletail format`: prepares log directories for the voters of a cluster.
 struct Format: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Prepare the log directories of brokers that form a cluster.",
+        abstract: "Format the log directories of a cluster's brokers.",
         discussion: """
-            Gives the directories of each configuration file their identity (meta.properties) and the cluster's first \
-            voters. Nothing is ever overwritten. A broker that is alone, and 'needletail dev', do this by themselves.
+            Writes meta.properties and the initial voters to the log directories of each configuration file. \
+            Never overwrites existing data. A standalone broker and 'needletail dev' format their \
+            directories automatically.
 
-            With several files they become the first voters of one new cluster. Where the brokers' directories are on \
-            several machines, run it on each, with the same cluster id and the same voters; \
-            '--random-uuid' draws ids. A broker that joins a cluster is formatted with that cluster's id and \
-            '--no-initial-voters'.
+            With several files, their brokers become the initial voters of a new cluster. For brokers on \
+            different machines, run the command on each with the same --cluster-id and --initial-voters. \
+            Generate the ids with --random-uuid. To join an existing cluster, pass its id and \
+            --no-initial-voters.
 
             Examples:
               needletail format config/cluster-1.properties config/cluster-2.properties config/cluster-3.properties
@@ -29,49 +30,49 @@ struct Format: ParsableCommand {
         help: "Configuration files, one for each broker.", completion: .file(extensions: ["properties"]))
     var files: [String] = []
 
-    @Option(name: .long, help: "The cluster's id; a new one is drawn if neither this nor the files say it.")
+    @Option(name: .long, help: "The cluster id. (default: cluster.id from the files, or a random id)")
     var clusterID: String?
 
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "The first voters, if they are not the files' brokers. A broker's own directory gets the id it has here.",
+            "The initial voters. Each listed broker takes its directory id from this list.",
             valueName: "id@host:port:directory,..."))
     var initialVoters: String?
 
-    @Flag(name: .long, help: "Join a cluster that is there; its voters are learned from it.")
+    @Flag(name: .long, help: "Join an existing cluster and learn the voters from it.")
     var noInitialVoters = false
 
-    @Flag(name: .long, help: "Leave brokers that are formatted already as they are, and succeed.")
+    @Flag(name: .long, help: "Skip directories that are already formatted instead of failing.")
     var ignoreFormatted = false
 
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "Sets a property, whatever the file says. With one file only. May be given often.",
+            "Override a property of the file. Requires a single file. May be repeated.",
             valueName: "name=value"))
     var override: [String] = []
 
-    @Flag(name: .long, help: "Only print a new id, for a cluster or a directory.")
+    @Flag(name: .long, help: "Print a random cluster or directory id and exit.")
     var randomUUID = false
 
     func validate() throws {
         if randomUUID { return }
         if files.isEmpty {
-            throw ValidationError("Give the configuration files of the brokers, or --random-uuid.")
+            throw ValidationError("Specify the brokers' configuration files, or --random-uuid.")
         }
-        if files.count > 1, !override.isEmpty { throw ValidationError("--override goes with one file only.") }
+        if files.count > 1, !override.isEmpty { throw ValidationError("--override requires a single configuration file.") }
         if initialVoters != nil, noInitialVoters {
-            throw ValidationError("--initial-voters and --no-initial-voters exclude each other.")
+            throw ValidationError("--initial-voters and --no-initial-voters cannot be used together.")
         }
         if clusterID == nil, noInitialVoters || initialVoters != nil {
             throw ValidationError(
-                "--cluster-id is needed: all members of a cluster are formatted with the same one.")
+                "--cluster-id is required. Use the same id for every broker of the cluster.")
         }
         let isGood =
             clusterID?.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) } ?? true
         if !isGood || clusterID == "" {
-            throw ValidationError("The cluster's id is made of letters, digits, '-', '_' and '.'.")
+            throw ValidationError("--cluster-id must consist of letters, digits, '-', '_' and '.'.")
         }
     }
 
@@ -108,7 +109,7 @@ struct Format: ParsableCommand {
         try initialVoters?.split(separator: ",").map { text in
             guard let voter = QuorumVoter(String(text)) else {
                 throw ValidationError(
-                    "'\(text)' is not id@host:port:directory, like 1@127.0.0.1:9093:3Db5QLSqSZieL3rJBUUegA")
+                    "'\(text)' is not id@host:port:directory, such as 1@127.0.0.1:9093:3Db5QLSqSZieL3rJBUUegA")
             }
             return voter
         }

@@ -7,10 +7,10 @@ import Vocabulary
 struct Needletail: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "needletail",
-        abstract: "A distributed commit log that speaks Kafka's protocol.",
+        abstract: "A Kafka-compatible broker and its command-line tools.",
         discussion: """
-            Try it: 'needletail dev' starts a broker with zero configuration on 127.0.0.1:9092. \
-            'needletail --version' says which version this is.
+            To get started, run 'needletail dev', which starts a broker on 127.0.0.1:9092. 'needletail \
+            --version' prints the version.
             """,
         groupedSubcommands: [
             CommandGroup(name: "Broker", subcommands: brokerCommands),

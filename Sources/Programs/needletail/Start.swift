@@ -10,9 +10,9 @@ struct Start: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Start a broker from a configuration file.",
         discussion: """
-            The file has Kafka's property names; config/broker.properties explains them. Once clients are \
-            answered, one line is printed on standard output; logs go to standard error. SIGTERM or SIGINT \
-            stops the broker gracefully, a second one at once.
+            The file uses Kafka's property names; see docs/configuration.md. The broker prints one line to \
+            standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a graceful \
+            shutdown, and a second signal exits immediately.
 
             Examples:
               needletail start config/broker.properties
@@ -25,7 +25,7 @@ struct Start: ParsableCommand {
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "Sets a property, whatever the file says. May be given often.", valueName: "name=value"))
+            "Override a property of the file. May be repeated.", valueName: "name=value"))
     var override: [String] = []
 
     @OptionGroup var logging: LoggingOptions
@@ -38,7 +38,7 @@ struct Start: ParsableCommand {
 /// A configuration file, with what the command line sets over it.
 func readProperties(_ file: String, _ overrides: [String]) throws -> Properties {
     guard let text = readText(file) else {
-        throw failure("\(file): \(String(cString: strerror(errno))); give the path of a configuration file")
+        throw failure("\(file): \(String(cString: strerror(errno))); specify the path of a configuration file")
     }
     var properties = Properties(parsing: text, source: file)
     for assignment in overrides { properties.override(assignment) }
@@ -46,7 +46,7 @@ func readProperties(_ file: String, _ overrides: [String]) throws -> Properties 
 }
 
 struct LoggingOptions: ParsableArguments {
-    @Option(name: .long, help: "trace, debug, info, notice, warning, error or critical.")
+    @Option(name: .long, help: "Minimum level of log messages.")
     var logLevel: LogLevel = .info
 }
 

@@ -48,7 +48,7 @@ struct BatchTemplate {
         var at = 0
         for _ in keys.indices {
             guard let record = try? readRecord(payload, &at) else {
-                invariantFailed("a batch of ours is unreadable")
+                invariantFailed("cannot decode a generated batch")
             }
             ends.append(BatchHeader.byteCount + at)
             valueStarts.append(BatchHeader.byteCount + (record.value?.lowerBound ?? 0))

@@ -7,11 +7,11 @@ struct BenchCommand: ParsableCommand {
         commandName: "bench",
         abstract: "Measure a broker: throughput, latency, CPU and memory.",
         discussion: """
-            With --rate records are due at fixed times, whether the broker keeps up or not, and latency counts from \
-            the time a record was due: a stall is felt by every record that it delays (no coordinated omission). \
-            Without --rate the load is as much as the broker takes, and latency is that of a request.
+            With --rate, records follow a fixed schedule and latency is measured from each record's \
+            scheduled time, which avoids coordinated omission. Without --rate, records are sent as fast as \
+            the broker accepts them and latency is measured per request.
 
-            1 MB is 10^6 bytes and 1 GB is 10^9 bytes of keys and values.
+            Throughput counts key and value bytes. 1 MB is 10^6 bytes and 1 GB is 10^9 bytes.
 
             Examples:
               needletail bench produce --create-topic --batch-bytes 256KiB
@@ -24,7 +24,7 @@ struct BenchCommand: ParsableCommand {
 
 struct BenchProduce: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "produce", abstract: "Send records and measure until they are acknowledged.",
+        commandName: "produce", abstract: "Measure produce throughput and latency.",
         discussion: """
             Examples:
               needletail bench produce --create-topic --partitions 6 --duration 10s
@@ -60,10 +60,10 @@ struct BenchProduce: ParsableCommand {
 
 struct BenchConsume: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "consume", abstract: "Read what topics hold.",
+        commandName: "consume", abstract: "Measure fetch throughput and latency.",
         discussion: """
-            Reads all partitions once, to their ends; with --duration again from the beginning until time is up. Latency \
-            is that of a Fetch request.
+            Reads every partition once. With --duration, rereads them until the time is up. Latency is \
+            measured per Fetch request.
 
             Examples:
               needletail bench consume --topic bench
@@ -90,9 +90,9 @@ struct BenchConsume: ParsableCommand {
 
 struct BenchEndToEnd: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "end-to-end", abstract: "Send records and measure until consumers have them.",
+        commandName: "end-to-end", abstract: "Measure latency from producer to consumer.",
         discussion: """
-            Every record carries the time it was due; consumers in this same process read it back.
+            Each record carries its scheduled send time, which consumers in the same process read back.
 
             Examples:
               needletail bench end-to-end --create-topic --rate 1000 --linger-ms 0
@@ -108,7 +108,7 @@ struct BenchEndToEnd: ParsableCommand {
 
     func validate() throws {
         if producing.recordSize.bytes < 8 {
-            throw ValidationError("--record-size must be at least 8: a time goes in.")
+            throw ValidationError("--record-size must be at least 8, to hold a timestamp.")
         }
     }
 

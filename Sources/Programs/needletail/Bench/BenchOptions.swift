@@ -6,26 +6,26 @@ import Vocabulary
 /// What producers do.
 struct BenchProducing: ParsableArguments {
     @Option(help: "Size of each record's value.") var recordSize = ByteSize(1024)
-    @Option(help: "Producers, each with connections of its own.") var producers = 1
-    @Option(help: "all, 1 or 0.") var acks: ProduceCommand.Acks = .all
-    @Flag(help: "Number the batches, as idempotent producers do.") var idempotent = false
+    @Option(help: "Number of producers, each with its own connections.") var producers = 1
+    @Option(help: "The producers' acks setting.") var acks: ProduceCommand.Acks = .all
+    @Flag(help: "Use idempotent producers.") var idempotent = false
     @Flag(
         help: """
-            Send as Kafka's Java client does by default: records one by one, a batch for each partition in a request, idempotent, \
-            batches of 16 KiB.
+            Imitate the defaults of Kafka's Java producer: idempotent, records appended one at a time, 16 \
+            KiB batches, one batch per partition in each request.
             """)
     var likeClient = false
-    @Option(help: "Size of a full batch before compression; 256KiB, or 16KiB with --like-client.") var batchBytes: ByteSize?
+    @Option(help: "Batch size before compression. (default: 256KiB, or 16KiB with --like-client)") var batchBytes: ByteSize?
     @Option(
         help: ArgumentHelp("With --rate: how long a record waits for its batch to fill.", valueName: "ms"))
     var lingerMs: Int64 = 5
-    @Option(help: "Requests in flight of each producer to each broker.") var inFlight = 5
-    @Option(help: "none, gzip, snappy, lz4 or zstd.") var compression: Compression = .none
-    @Option(help: "How many different keys; 0: records have none.") var keys = 0
-    @Option(help: "random, zeros or compressible:FRACTION.") var payload: PayloadKind = .random
+    @Option(help: "Maximum in-flight requests per producer and broker.") var inFlight = 5
+    @Option(help: "Compression codec.") var compression: Compression = .none
+    @Option(help: "Number of distinct keys, or 0 for records without a key.") var keys = 0
+    @Option(help: "Record contents: random, zeros or compressible:FRACTION.") var payload: PayloadKind = .random
     @Option(
         help:
-            "Records or bytes a second of all producers together (5000, 50k, 100MB); as many as possible by default."
+            "Total records or bytes per second, such as 5000, 50k or 100MB. (default: unlimited)"
     )
     var rate: Rate?
 
@@ -35,10 +35,10 @@ struct BenchProducing: ParsableArguments {
         }
         if keys < 0 || lingerMs < 0 { throw ValidationError("--keys and --linger-ms must not be negative.") }
         if let batchBytes, batchBytes.bytes < 100 { throw ValidationError("--batch-bytes must be at least 100.") }
-        if idempotent, acks != .all { throw ValidationError("--idempotent needs --acks all.") }
-        if likeClient, acks != .all { throw ValidationError("--like-client needs --acks all.") }
+        if idempotent, acks != .all { throw ValidationError("--idempotent requires --acks all.") }
+        if likeClient, acks != .all { throw ValidationError("--like-client requires --acks all.") }
         if acks == .none, rate == nil {
-            throw ValidationError("--acks 0 needs --rate: nothing else would hold it back.")
+            throw ValidationError("--acks 0 requires --rate, because no responses limit the send rate.")
         }
     }
 
@@ -75,13 +75,13 @@ struct BenchProducing: ParsableArguments {
 
 /// What consumers do.
 struct BenchConsuming: ParsableArguments {
-    @Option(help: "Consumers, each with connections of its own; they share the partitions.") var consumers = 1
-    @Option(help: "How much one Fetch asks for.") var fetchBytes = ByteSize(8 << 20)
-    @Option(help: "How much one Fetch asks for of each partition.") var partitionBytes = ByteSize(1 << 20)
-    @Option(help: "How much must be there before the broker answers.") var fetchMinBytes: Int32 = 1
-    @Option(help: ArgumentHelp("How long the broker may wait for that much.", valueName: "ms"))
+    @Option(help: "Number of consumers. They split the partitions.") var consumers = 1
+    @Option(help: "Maximum bytes per fetch.") var fetchBytes = ByteSize(8 << 20)
+    @Option(help: "Maximum bytes per partition in a fetch.") var partitionBytes = ByteSize(1 << 20)
+    @Option(help: "Minimum bytes that the broker waits for before it responds.") var fetchMinBytes: Int32 = 1
+    @Option(help: ArgumentHelp("Maximum time to wait for --fetch-min-bytes.", valueName: "ms"))
     var fetchWaitMs: Int32 = 500
-    @Flag(help: "Check the checksum of every batch.") var verify = false
+    @Flag(help: "Verify the checksum of every batch.") var verify = false
 
     func validate() throws {
         if consumers < 1 { throw ValidationError("--consumers must be at least 1.") }
@@ -125,8 +125,8 @@ struct BenchConsuming: ParsableArguments {
 
 /// How long.
 struct BenchTiming: ParsableArguments {
-    @Option(help: "How long to measure (10s, 2m); 10 s unless --records is given.") var duration: TimeSpan?
-    @Option(help: "Stop after so many records.") var records: Int?
+    @Option(help: "How long to measure, such as 2m. (default: 10s without --records; one pass for consume)") var duration: TimeSpan?
+    @Option(help: "Stop after this many records.") var records: Int?
     @Option(help: "How long to run before measuring.") var warmup = TimeSpan(milliseconds: 0)
 
     func validate() throws {
@@ -141,18 +141,18 @@ struct BenchTiming: ParsableArguments {
 /// What is said of it.
 struct BenchReporting: ParsableArguments {
     @Option(
-        help: "Process id of a broker on this machine: its CPU time and memory are measured; may be repeated."
+        help: "Measure the CPU time and memory of this local broker process. May be repeated."
     )
     var brokerPid: [Int32] = []
     @Option(
         help: ArgumentHelp(
-            "Write the result as JSON to a file, or to standard output (-) instead of the table.",
+            "Write the result as JSON to this file. With -, print JSON instead of the table.",
             valueName: "file"))
     var json: String?
     @Flag(
-        inversion: .prefixedNo, help: "A line of progress on standard error; by default only on a terminal.")
+        inversion: .prefixedNo, help: "Show progress on standard error. (default: on for a terminal)")
     var progress: Bool?
-    @Option(help: "A name for this run in the JSON.") var label: String?
+    @Option(help: "A label for this run in the JSON result.") var label: String?
 
     /// - Parameter path: a file, or - for standard output.
     func write(_ result: JSON, to path: String) throws {

@@ -17,7 +17,7 @@ extension BenchRun {
         }
         if reporting.json != "-" { printTable(table) }
         for (error, count) in final.errors.sorted(by: { $0.key < $1.key }) {
-            complain("error: \(count) times \(error)")
+            complain("error: \(error) (count: \(count))")
         }
         if isInterrupted { throw ExitCode(130) }
         if final.failedRecords > 0 || !final.errors.isEmpty { throw ExitCode.failure }
@@ -38,10 +38,10 @@ extension BenchRun {
                 ["", fixed(perGigabyte(cpu), 3), "s/GB"],
                 ["", fixed(perMillion(cpu), 3), "s/million records"],
                 ["broker memory", fixed(Double(brokerAfter?.residentBytes ?? 0) / 1e6, 1), "MB"],
-                ["", fixed(Double(brokerAfter?.residentBytesMax ?? 0) / 1e6, 1), "MB at most"],
+                ["", fixed(Double(brokerAfter?.residentBytesMax ?? 0) / 1e6, 1), "MB peak"],
             ]
         }
-        rows.append(["own CPU", fixed(perGigabyte(ownCPU), 3), "s/GB"])
+        rows.append(["client CPU", fixed(perGigabyte(ownCPU), 3), "s/GB"])
         return rows
     }
 

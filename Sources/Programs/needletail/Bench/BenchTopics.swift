@@ -11,16 +11,16 @@ extension ConnectionOptions {
 
 /// Which topics carry the load.
 struct BenchTopics: ParsableArguments {
-    @Option(help: "The topic's name; with --topics several: bench-0, bench-1, ...") var topic = "bench"
-    @Option(help: "How many topics.") var topics = 1
-    @Option(help: "Partitions of each topic that is created.") var partitions: Int32 = 1
-    @Option(help: "Replicas of each partition that is created; the broker's default by default.")
+    @Option(help: "Topic name. With several --topics, the prefix: bench-0, bench-1, ...") var topic = "bench"
+    @Option(help: "Number of topics.") var topics = 1
+    @Option(help: "Partitions per created topic.") var partitions: Int32 = 1
+    @Option(help: "Replication factor of created topics, or -1 for the broker's default.")
     var replicationFactor: Int16 = -1
     @Option(
         help: ArgumentHelp(
-            "A configuration of topics that are created; may be repeated.", valueName: "name=value"))
+            "Set a property of created topics. May be repeated.", valueName: "name=value"))
     var topicConfig: [ConfigPair] = []
-    @Flag(help: "Create the topics first, deleting those of the same names.") var createTopic = false
+    @Flag(help: "Create the topics first. Deletes existing topics with the same names.") var createTopic = false
     @Flag(help: "Delete the topics afterwards.") var deleteTopic = false
 
     func validate() throws {
@@ -55,10 +55,10 @@ struct BenchTopics: ParsableArguments {
             if !createTopic,
                 let name = open.first(where: { view.topics[$0]?.error == .unknownTopicOrPartition })
             {
-                throw Failure.failed("topic \(name) does not exist; --create-topic makes it")
+                throw Failure.failed("topic \(name) does not exist; pass --create-topic to create it")
             }
         }
-        throw Failure.failed("not every partition has a leader")
+        throw Failure.failed("some partitions have no leader; run 'needletail cluster status'")
     }
 
     func cleanUp(_ connection: ConnectionOptions) throws {

@@ -220,7 +220,7 @@ final class ConsumeLoad: ClientMachine {
             if !isGood, head.error != .fetchSessionIdNotFound { failed(head.error.name, flight, at: now) }
             if !plan.readsTimes, flight.sentAt >= measuredFrom { tally.took(now - flight.sentAt) }
         } catch {
-            failed("malformed answer", flight, at: now)
+            failed("malformed response", flight, at: now)
         }
     }
 

@@ -35,7 +35,7 @@ struct ProcessSample {
         var sum = ProcessSample(cpuSeconds: 0, residentBytes: 0, residentBytesMax: 0)
         for pid in pids {
             guard let one = ProcessSample(pid: pid) else {
-                throw Failure.failed("there is no process \(pid)")
+                throw Failure.failed("process \(pid) not found; check --broker-pid")
             }
             sum = ProcessSample(
                 cpuSeconds: sum.cpuSeconds + one.cpuSeconds,

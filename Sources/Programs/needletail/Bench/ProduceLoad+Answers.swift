@@ -27,7 +27,7 @@ extension ProduceLoad {
                 failed(reply.token, code.name, at: now)
             }
         } catch {
-            failed(reply.token, "malformed answer", at: now)
+            failed(reply.token, "malformed response", at: now)
         }
     }
 

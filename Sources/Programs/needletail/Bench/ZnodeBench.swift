@@ -5,11 +5,11 @@ import ZooKeeper
 
 struct BenchZnode: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "znode", abstract: "Create, set and get znodes of any ZooKeeper-compatible service.",
+        commandName: "znode", abstract: "Measure znode operations on any ZooKeeper-compatible service.",
         discussion: """
-            Each client is a session of its own, with nodes of its own below --path; they are deleted afterwards. Latency is \
-            from a request's sending to its answer. ZooKeeper itself takes 60 connections from one address unless its \
-            maxClientCnxns says otherwise.
+            Each client has its own session and its own znodes under --path, which are deleted afterwards. \
+            Latency is measured per request. Apache ZooKeeper accepts only 60 connections per address unless \
+            you raise maxClientCnxns.
 
             Examples:
               needletail bench znode create --clients 16 --duration 10s
@@ -18,19 +18,19 @@ struct BenchZnode: ParsableCommand {
               needletail bench znode create --operations 100000 --size 100 --path /full --keep
             """)
 
-    @Argument(help: "create, set, get, or mix:SHARE (that share gets, the rest sets).")
+    @Argument(help: "create, set, get, or mix:FRACTION (that fraction of gets, the rest sets).")
     var workload: ZnodeWorkload
     @OptionGroup(title: "Service") var service: ZnodeOptions
-    @Option(help: "Clients, each with a session and a connection.") var clients = 1
-    @Option(help: "Requests in flight of each client.") var inFlight = 1
-    @Option(help: "Size of a node's data.") var size = ByteSize(100)
-    @Option(help: "Nodes of each client that are set or got.") var nodes = 100
-    @Option(help: "The node under which all happens; it must not exist.") var path =
+    @Option(help: "Number of clients, each with its own session.") var clients = 1
+    @Option(help: "Maximum in-flight requests per client.") var inFlight = 1
+    @Option(help: "Data size of each znode.") var size = ByteSize(100)
+    @Option(help: "Znodes per client for set, get and mix.") var nodes = 100
+    @Option(help: "Parent znode for the run. It must not exist.") var path =
         "/needletail-bench-\(getpid())"
-    @Option(help: "How long to measure (10s, 2m); 10 s unless --operations is given.") var duration: TimeSpan?
-    @Option(help: "Stop after so many operations of all clients.") var operations: Int?
+    @Option(help: "How long to measure, such as 2m. (default: 10s without --operations)") var duration: TimeSpan?
+    @Option(help: "Stop after this many operations in total.") var operations: Int?
     @Option(help: "How long to run before measuring.") var warmup = TimeSpan(milliseconds: 0)
-    @Flag(help: "Leave the nodes.") var keep = false
+    @Flag(help: "Keep the znodes after the run.") var keep = false
     @OptionGroup(title: "Report") var reporting: BenchReporting
 
     func validate() throws {

@@ -96,12 +96,12 @@ final class ZnodeLoad: ClientMachine {
             if reply.code == .ok {
                 parentIsThere = true
             } else {
-                failed(.create, "making nodes: \(reply.code)")
+                failed(.create, "creating znodes: \(reply.code)")
             }
         case .makeNode:
-            if reply.code == .ok { createdCount += 1 } else { failed(.create, "making nodes: \(reply.code)") }
+            if reply.code == .ok { createdCount += 1 } else { failed(.create, "creating znodes: \(reply.code)") }
         case .deleteNode, .deleteParent:
-            if reply.code != .ok, reply.code != .noNode { failed(.create, "deleting nodes: \(reply.code)") }
+            if reply.code != .ok, reply.code != .noNode { failed(.create, "deleting znodes: \(reply.code)") }
         }
         if case .deleteParent = flight.purpose { client.close() }
     }
@@ -111,10 +111,10 @@ final class ZnodeLoad: ClientMachine {
     ) {
         switch reply {
         case .data(let data, _) where data?.count != plan.data.count:
-            return failed(operation, "data of another size")
+            return failed(operation, "unexpected data size")
         case .data, .stat, .path: break
         case .failure(let code): return failed(operation, "\(code)")
-        default: return failed(operation, "an answer of another kind")
+        default: return failed(operation, "unexpected response type")
         }
         tallies[operation.rawValue].records += 1
         tallies[operation.rawValue].took(now - flight.sentAt)

@@ -13,7 +13,7 @@ extension ZnodeRun {
         if command.reporting.json != "-" { printTable(table) }
         for tally in final {
             for (error, count) in tally.errors.sorted(by: { $0.key < $1.key }) {
-                complain("error: \(tally.latencyKind): \(count) times \(error)")
+                complain("error: \(tally.latencyKind): \(error) (count: \(count))")
             }
         }
         if isInterrupted { throw ExitCode(130) }
@@ -32,10 +32,10 @@ extension ZnodeRun {
                 ["broker CPU", fixed(cpu, 2), "s"], ["", fixed(cpu / seconds * 100, 0), "% of a core"],
                 ["", fixed(perMillion(cpu), 3), "s/million operations"],
                 ["broker memory", fixed(Double(broker.after.residentBytes) / 1e6, 1), "MB"],
-                ["", fixed(Double(broker.after.residentBytesMax) / 1e6, 1), "MB at most"],
+                ["", fixed(Double(broker.after.residentBytesMax) / 1e6, 1), "MB peak"],
             ]
         }
-        rows.append(["own CPU", fixed(perMillion(ownCPU), 3), "s/million operations"])
+        rows.append(["client CPU", fixed(perMillion(ownCPU), 3), "s/million operations"])
         return rows
     }
 

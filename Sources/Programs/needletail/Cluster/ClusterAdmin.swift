@@ -5,7 +5,7 @@ struct HTTPOptions: ParsableArguments {
     @Option(help: ArgumentHelp("A broker's HTTP listener.", valueName: "host:port"))
     var http = "127.0.0.1:8080"
 
-    @Option(help: ArgumentHelp("How long it may take.", valueName: "ms"))
+    @Option(help: ArgumentHelp("Request timeout.", valueName: "ms"))
     var requestTimeout: Int64 = 30_000
 
     func validate() throws {
@@ -17,23 +17,24 @@ struct HTTPOptions: ParsableArguments {
     func post(_ path: String) throws -> String {
         let place = HostAndPort(argument: http)!
         let (status, body) = try HTTPPost.send(to: place, path, timeoutMs: requestTimeout)
-        guard status == 200 else { throw Failure.failed(body.isEmpty ? "the broker answered with status \(status)" : body) }
+        guard status == 200 else { throw Failure.failed(body.isEmpty ? "the broker returned HTTP status \(status)" : body) }
         return body
     }
 }
 
 struct ClusterTransferLeadership: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "transfer-leadership", abstract: "Have another voter lead the quorum.",
+        commandName: "transfer-leadership", abstract: "Transfer quorum leadership to another voter.",
         discussion: """
-            Before a leader's machine is taken down, say. The new leader is the one whose log is longest, unless --to says.
+            Use it before maintenance on the leader's machine. Without --to, the voter with the longest log \
+            becomes the leader.
 
             Examples:
               needletail cluster transfer-leadership
               needletail cluster transfer-leadership --to 3 --http broker1:8080
             """)
 
-    @Option(help: ArgumentHelp("The voter that shall lead.", valueName: "id")) var to: Int32?
+    @Option(help: ArgumentHelp("The node.id of the new leader.", valueName: "id")) var to: Int32?
     @OptionGroup var options: HTTPOptions
 
     func run() throws { print(try options.post("/quorum/transfer-leadership" + (to.map { "?to=\($0)" } ?? ""))) }
@@ -41,9 +42,10 @@ struct ClusterTransferLeadership: ParsableCommand {
 
 struct ClusterSnapshot: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "snapshot", abstract: "Have one broker take a snapshot of metadata and znodes now.",
+        commandName: "snapshot", abstract: "Snapshot one broker's metadata and znodes now.",
         discussion: """
-            Each broker takes its own by itself as its log grows; this is for the moment before a copy is made.
+            Brokers take snapshots automatically as the metadata log grows. Use this command to force one, \
+            for example before a backup.
 
             Example:
               needletail cluster snapshot --http broker1:8080

@@ -7,7 +7,7 @@ import Vocabulary
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Look at the cluster and its quorum, move its data, and change who votes and who leads.",
+        abstract: "Inspect the cluster, move replicas and manage the quorum.",
         discussion: """
             Examples:
               needletail cluster status
@@ -63,7 +63,7 @@ struct QuorumView {
         let code = ErrorCode.of(response.errorCode)
         guard code == .none else { throw Failure.failed("\(ClientError.broker(code, response.errorMessage))") }
         guard let partition = response.topics.first?.partitions.first else {
-            throw Failure.failed("the broker's answer describes no quorum")
+            throw Failure.failed("the DescribeQuorum response contains no partition")
         }
         let inner = ErrorCode.of(partition.errorCode)
         guard inner == .none else { throw Failure.failed("\(ClientError.broker(inner, partition.errorMessage))") }

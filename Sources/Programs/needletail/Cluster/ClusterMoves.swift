@@ -6,9 +6,9 @@ import Vocabulary
 
 struct ClusterCordon: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cordon", abstract: "Put no new partitions on a broker.",
+        commandName: "cordon", abstract: "Stop assigning new replicas to a broker.",
         discussion: """
-            What it has stays there, and is served.
+            The broker keeps and serves its existing replicas.
 
             Examples:
               needletail cluster cordon 2
@@ -16,21 +16,21 @@ struct ClusterCordon: ParsableCommand {
             """)
 
     @Argument(help: "The broker's node.id.") var id: Int32
-    @Flag(help: "It may have new partitions again.") var undo = false
+    @Flag(help: "Allow new replicas on the broker again.") var undo = false
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
         try AdminSession(connection).cordon(id, undo: undo)
-        print("broker \(id) gets \(undo ? "new partitions again" : "no new partitions")")
+        print("broker \(id) is \(undo ? "no longer cordoned" : "cordoned")")
     }
 }
 
 struct ClusterDrain: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "drain", abstract: "Move all partitions off a broker, so that it can go.",
+        commandName: "drain", abstract: "Move all replicas off a broker.",
         discussion: """
-            Cordons the broker, and has the others copy what it holds; producers and consumers go on meanwhile. A command that is \
-            interrupted leaves the moves that have begun going on; given again it does the rest.
+            Cordons the broker and reassigns its replicas while producers and consumers keep running. If you \
+            interrupt the command, reassignments in progress continue. Run it again to move the rest.
 
             Examples:
               needletail cluster drain 2
@@ -47,14 +47,14 @@ struct ClusterDrain: ParsableCommand {
         let broker = cluster.brokers.first { $0.brokerId == id }
         // An unregistered broker can still be assigned replicas.
         guard broker != nil || !session.view.partitions(where: { $0.replicas.contains(id) }).isEmpty else {
-            throw Failure.failed("there is no broker \(id)")
+            throw Failure.failed("broker \(id) does not exist; run 'needletail cluster brokers --fenced' to list the brokers")
         }
         let plan = BalancePlan(brokers: cluster.candidates(leaving: id), partitions: cluster.partitions, evensOut: false)
         if let stuck = plan.stuck.first {
             throw Failure.failed(
                 "\(stuck.topic)-\(stuck.partition)\(plan.stuck.count > 1 ? " and \(plan.stuck.count - 1) more" : "") cannot leave broker \(id): "
-                    + "every other broker that may have it has it already; add a broker, let a cordoned one have partitions again (cluster cordon "
-                    + "ID --undo), or lower the replication factor")
+                    + "every eligible broker already has a replica; add a broker, uncordon one with "
+                    + "'needletail cluster cordon ID --undo', or lower the replication factor")
         }
         if moves.dryRun { return try MoveRun(session, cluster, moves, connection).carryOut(plan.moves) }
         // One that is away gets nothing new as it is.
@@ -64,9 +64,9 @@ struct ClusterDrain: ParsableCommand {
         // What an earlier run began, and what was made there before it was cordoned.
         try run.finishOpenMoves(from: id)
         let rest = try ClusterSurvey(session).partitions.count { $0.replicas.contains(BrokerID(id)) }
-        if rest > 0 { throw Failure.failed("broker \(id) got \(count(rest, "partition")) meanwhile; give the command again") }
-        if broker == nil { return print("broker \(id) holds no partitions any more") }
-        print("broker \(id) holds no partitions any more; once it is stopped for good, 'needletail cluster unregister \(id)' has the others forget it")
+        if rest > 0 { throw Failure.failed("broker \(id) was assigned \(count(rest, "partition")) during the drain; run the command again") }
+        if broker == nil { return print("broker \(id) is drained") }
+        print("broker \(id) is drained; to remove it permanently, stop it and run 'needletail cluster unregister \(id)'")
     }
 }
 
@@ -74,8 +74,9 @@ struct ClusterRebalance: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance", abstract: "Spread partitions evenly over the brokers.",
         discussion: """
-            By their number, their size, and who leads them, with as few copies as that takes. For brokers that are new, or were away \
-            for long. A command that is interrupted leaves the moves that have begun going on; given again it does the rest.
+            Balances replica counts, data size and leadership while keeping the number of moves low. Run it \
+            after adding a broker, or after a long outage of one. If you interrupt the command, \
+            reassignments in progress continue. Run it again to move the rest.
 
             Examples:
               needletail cluster rebalance --dry-run
@@ -96,7 +97,7 @@ struct ClusterRebalance: ParsableCommand {
 
 struct ClusterUnregister: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "unregister", abstract: "Forget a broker that will not come back.",
+        commandName: "unregister", abstract: "Remove a stopped broker from the cluster.",
         discussion: """
             Drain and stop the broker first. Replicas that are still assigned to it stay assigned, with a warning.
             Its vote in the quorum is removed too, even if the broker is not registered.
@@ -113,7 +114,7 @@ struct ClusterUnregister: ParsableCommand {
         // First, because without a quorum a dead broker is never fenced and would seem to run.
         let voter = try QuorumView(session).partition.voter(id)
         let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
-        if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) runs; stop it first") }
+        if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) is still running; stop it first") }
         let view = try asking { try session.refresh(topics: nil) }
         var request = UnregisterBrokerRequest()
         request.brokerId = id
@@ -122,12 +123,12 @@ struct ClusterUnregister: ParsableCommand {
         guard code == .none || code == .brokerIdNotRegistered && voter != nil else {
             throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))")
         }
-        print("broker \(id) is forgotten")
+        print("broker \(id) is unregistered")
         warnOfRemainingReplicas(in: view)
         guard let voter else { return }
         // The controller may not have finished removing the vote, and one of an older release leaves it.
         try session.removeVoter(id, directory: voter.replicaDirectoryId, mayBeGone: true, timeoutMs: connection.requestTimeout)
-        print("broker \(id) has no vote any more")
+        print("broker \(id) is no longer a voter")
     }
 
     private func warnOfRemainingReplicas(in view: ClusterView) {
@@ -154,14 +155,14 @@ extension ClusterView {
 }
 
 struct MoveOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Bytes a second that each broker sends and takes for this, as in 50MB; all it can by default.", valueName: "bytes"))
+    @Option(help: ArgumentHelp("Replication throttle per broker in bytes per second, such as 50MB. (default: unlimited)", valueName: "bytes"))
     var rate: ByteSize?
-    @Option(help: "Partitions that move at once.") var parallel = 20
-    @Flag(help: "Only say what would be moved.") var dryRun = false
+    @Option(help: "Maximum number of partitions to move at once.") var parallel = 20
+    @Flag(help: "Print the plan without moving anything.") var dryRun = false
 
     func validate() throws {
         if parallel < 1 { throw ValidationError("--parallel must be at least 1.") }
-        if let rate, rate.bytes < 1 { throw ValidationError("--rate must be at least 1 byte a second.") }
+        if let rate, rate.bytes < 1 { throw ValidationError("--rate must be at least 1 byte per second.") }
     }
 }
 

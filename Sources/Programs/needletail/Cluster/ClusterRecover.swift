@@ -26,7 +26,7 @@ struct ClusterRecover: ParsableCommand {
     @Option(help: ArgumentHelp("Another voter that still has its data. May be repeated.", valueName: "id"))
     var survivor: [Int32] = []
     @Flag(help: "Do not ask for confirmation.") var yes = false
-    @Option(help: ArgumentHelp("Overrides a property of the file. May be repeated.", valueName: "name=value"))
+    @Option(help: ArgumentHelp("Override a property of the file. May be repeated.", valueName: "name=value"))
     var override: [String] = []
 
     func run() throws {

@@ -7,7 +7,8 @@ struct ClusterStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Summarize the cluster and list each problem with its remedy.",
         discussion: """
-            The exit code is 1 when a broker is fenced, a partition or the quorum has no leader, or a voter is not heard of.
+            Exits with 1 if a broker is fenced, a voter does not respond, or a partition or the quorum has \
+            no leader.
 
             Examples:
               needletail cluster status
@@ -46,13 +47,13 @@ struct ClusterStatus: ParsableCommand {
                     "quorum      broker \(quorum.leaderId) leads \(count(voters.count, "voter")) since epoch "
                         + "\(quorum.leaderEpoch)\(list(silent, "silent"))")
             } else {
-                print("quorum      NO LEADER is known, so that nothing can be changed and no lost partition gets a new leader")
+                print("quorum      NO LEADER; metadata changes and partition leader elections are blocked")
             }
             print(
                 "partitions  \(partitions.count) in \(count(facts.topics.count, "topic"))"
                     + (leaderless == 0 ? ", all with a leader" : ", \(leaderless) WITHOUT A LEADER")
-                    + (underReplicated == 0 ? "" : ", \(underReplicated) with replicas that are not in sync")
-                    + (voters.isEmpty ? "; as it was when the quorum had a leader" : ""))
+                    + (underReplicated == 0 ? "" : ", \(underReplicated) under-replicated")
+                    + (voters.isEmpty ? "; last known state before the quorum was lost" : ""))
             for problem in diagnosis.problems {
                 print("problem     \(problem.message)")
                 print("  remedy    \(problem.remedy)")
@@ -76,7 +77,7 @@ struct ClusterStatus: ParsableCommand {
 
 struct ClusterBrokers: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "brokers", abstract: "List the brokers, and which of them is the controller.",
+        commandName: "brokers", abstract: "List the brokers and identify the controller.",
         discussion: """
             Examples:
               needletail cluster brokers
@@ -84,8 +85,8 @@ struct ClusterBrokers: ParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Brokers that are away too.") var fenced = false
-    @Flag(help: "Print JSON, one line for each broker.") var json = false
+    @Flag(help: "Include fenced brokers.") var fenced = false
+    @Flag(help: "Print one line of JSON per broker.") var json = false
 
     func run() throws {
         let session = AdminSession(connection)
@@ -112,9 +113,10 @@ struct ClusterBrokers: ParsableCommand {
 
 struct ClusterQuorum: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "quorum", abstract: "Show who votes, who only listens, and how far each one's log is.",
+        commandName: "quorum", abstract: "Show the quorum's voters and observers, and their lag.",
         discussion: """
-            LAG is in entries of the metadata log; SILENT is how long ago the leader last heard of a replica.
+            LAG counts metadata log entries. SILENT is the time since the replica last responded to the \
+            leader.
 
             Examples:
               needletail cluster quorum
@@ -122,7 +124,7 @@ struct ClusterQuorum: ParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Print JSON, one line for each replica.") var json = false
+    @Flag(help: "Print one line of JSON per replica.") var json = false
 
     func run() throws {
         let view = try QuorumView(AdminSession(connection))

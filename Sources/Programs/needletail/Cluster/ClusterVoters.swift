@@ -5,11 +5,11 @@ import Vocabulary
 
 struct ClusterAddVoter: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "add-voter", abstract: "Give a broker a vote in the quorum.",
+        commandName: "add-voter", abstract: "Add a broker to the quorum's voters.",
         discussion: """
-            The broker must run and have been formatted with --no-initial-voters. It gets its vote once it has caught up.
-            Without --directory-id the one that it is registered with is taken.
-            A voter whose disk was replaced regains its vote by itself, and does not need this command.
+            The broker must be running, and formatted with --no-initial-voters. It becomes a voter once it \
+            has caught up. A voter whose disk was replaced regains its vote automatically and does not need \
+            this command.
 
             Examples:
               needletail cluster add-voter 4 --endpoint broker4:9093
@@ -17,9 +17,9 @@ struct ClusterAddVoter: ParsableCommand {
             """)
 
     @Argument(help: "The broker's node.id.") var id: Int32
-    @Option(help: ArgumentHelp("Where it listens for the other voters.", valueName: "host:port"))
+    @Option(help: ArgumentHelp("The broker's controller listener.", valueName: "host:port"))
     var endpoint: HostAndPort
-    @Option(help: ArgumentHelp("The directory.id in its meta.properties.", valueName: "id"))
+    @Option(help: ArgumentHelp("The directory.id in its meta.properties. (default: the running broker's)", valueName: "id"))
     var directoryId: String?
     @OptionGroup var connection: ConnectionOptions
 
@@ -34,10 +34,10 @@ struct ClusterAddVoter: ParsableCommand {
             let obstacle: String
             switch addition.step(quorum) {
             case .done:
-                if quorum.voter(id)?.replicaDirectoryId == before { throw Failure.failed("broker \(id) votes already") }
-                return print("broker \(id) votes now")
+                if quorum.voter(id)?.replicaDirectoryId == before { throw Failure.failed("broker \(id) is already a voter") }
+                return print("broker \(id) is now a voter")
             case .add(let directory):
-                guard let error = try add(directory, session) else { return print("broker \(id) votes now") }
+                guard let error = try add(directory, session) else { return print("broker \(id) is now a voter") }
                 obstacle = "broker \(id): \(error)"
             case .awaitReplacement:
                 obstacle =
@@ -70,10 +70,10 @@ struct ClusterAddVoter: ParsableCommand {
 
 struct ClusterRemoveVoter: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "remove-voter", abstract: "Take a broker's vote away.",
+        commandName: "remove-voter", abstract: "Remove a broker from the quorum's voters.",
         discussion: """
-            The broker goes on as an observer while it runs. A voter that is gone for good should be removed, so that
-            the others need one answer less.
+            A running broker continues as an observer. Remove a voter that is permanently gone, because it \
+            still counts toward the size of the majority.
 
             Examples:
               needletail cluster remove-voter 2
@@ -81,7 +81,7 @@ struct ClusterRemoveVoter: ParsableCommand {
             """)
 
     @Argument(help: "The broker's node.id.") var id: Int32
-    @Option(help: ArgumentHelp("The directory.id that votes for it, if it is not the one that the quorum knows.", valueName: "id"))
+    @Option(help: ArgumentHelp("The voter's directory.id. (default: the one that the quorum recorded)", valueName: "id"))
     var directoryId: String?
     @OptionGroup var connection: ConnectionOptions
 
@@ -89,12 +89,12 @@ struct ClusterRemoveVoter: ParsableCommand {
         let session = AdminSession(connection)
         let directory = try directoryId.map(parseDirectory) ?? voter(id, session)
         try session.removeVoter(id, directory: directory, timeoutMs: connection.requestTimeout)
-        print("broker \(id) has no vote any more")
+        print("broker \(id) is no longer a voter")
     }
 
     private func voter(_ id: Int32, _ session: AdminSession) throws -> UUID128 {
         guard let voter = try QuorumView(session).partition.currentVoters.first(where: { $0.replicaId == id }) else {
-            throw Failure.failed("broker \(id) is no voter; 'needletail cluster quorum' shows those that are")
+            throw Failure.failed("broker \(id) is not a voter; run 'needletail cluster quorum' to list the voters")
         }
         return voter.replicaDirectoryId
     }
@@ -121,7 +121,7 @@ extension AdminSession {
 
 private func parseDirectory(_ text: String) throws -> UUID128 {
     guard let id = UUID128(text) else {
-        throw Failure.failed("'\(text)' is no directory id; take the 22 characters of directory.id in meta.properties")
+        throw Failure.failed("'\(text)' is not a directory id; use the 22-character directory.id from meta.properties")
     }
     return id
 }

@@ -12,10 +12,10 @@ enum HTTPPost {
             "POST \(path) HTTP/1.1\r\nhost: \(address)\r\n\(header): yes\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
         do throws(SystemError) {
             let bytes = try exchange(place, Array(request.utf8), timeoutMs: timeoutMs)
-            guard let answer = parse(bytes) else { throw SystemError("it speaks no HTTP") }
+            guard let answer = parse(bytes) else { throw SystemError("the response is not HTTP") }
             return answer
         } catch {
-            throw Failure.unavailable("\(address): \(error); is a broker's HTTP listener there? --http says where")
+            throw Failure.unavailable("\(address): \(error); check that --http is a running broker's HTTP listener")
         }
     }
 
@@ -46,7 +46,7 @@ enum HTTPPost {
 
     private static func wait(_ fd: Int32, _ events: Int32, _ timeoutMs: Int64) throws(SystemError) {
         var poller = pollfd(fd: fd, events: Int16(events), revents: 0)
-        if poll(&poller, 1, Int32(clamping: timeoutMs)) == 0 { throw SystemError("no answer within \(timeoutMs) ms") }
+        if poll(&poller, 1, Int32(clamping: timeoutMs)) == 0 { throw SystemError("no response within \(timeoutMs) ms") }
     }
 
     private static func parse(_ bytes: [UInt8]) -> (status: Int, body: String)? {

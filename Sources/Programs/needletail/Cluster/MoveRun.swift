@@ -36,7 +36,7 @@ struct MoveRun {
             if let rate = options.rate { try limit(topics, to: rate.bytes) }
             try move(moves, bytes)
         } catch {
-            complain("Moves that have begun go on; give the command again for the rest.")
+            complain("Reassignments in progress will continue. Run the command again to move the rest.")
             // After an interrupt the session asks for nothing more.
             if let before { try restore(before, AdminSession(connection)) }
             throw error

@@ -4,15 +4,14 @@ import Host
 /// `needletail dev`: a broker, or a cluster of some, to play and develop with, with nothing to configure.
 struct Dev: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Start a broker, or a cluster on this machine, for development: zero configuration.",
+        abstract: "Start a local development broker or cluster without configuration.",
         discussion: """
-            Listens on 127.0.0.1 only and keeps its data from one start to the next. Once clients are \
-            answered, one line is printed on standard output for each broker; logs go to standard error. \
-            Control-C stops it.
+            Listens on 127.0.0.1 only and keeps its data across restarts. Each broker prints one line to \
+            standard output when it is ready. Logs go to standard error. Press Control-C to stop.
 
-            With --brokers 3 three processes are started that form a quorum: on the port, the next one and the \
-            one behind it, and for each other on those a hundred higher. Each has its configuration file and its data in the directory. One that dies is \
-            reported, and stays dead unless --restart is given: kill one and see the others go on.
+            With --brokers N, starts N processes that form a quorum. Client ports count up from --port, and \
+            controller ports from --port plus 100. The data directory holds each broker's configuration file \
+            and data. A broker that exits is reported, and is restarted only with --restart.
 
             Examples:
               needletail dev
@@ -23,44 +22,44 @@ struct Dev: ParsableCommand {
     @Option(
         name: .long,
         help:
-            "The directory for the data, made when it is not there (default: needletail-data, or needletail-data-N).",
+            "Data directory, created if missing. (default: needletail-data, or needletail-data-N for N brokers)",
         completion: .directory)
     var data: String?
 
     @Option(
         name: .long,
-        help: "The port for Kafka clients; 0 takes any that is free, for HTTP and ZooKeeper too.")
+        help: "Port for Kafka clients. 0 picks free ports, also for HTTP and ZooKeeper.")
     var port: UInt16 = 9092
 
-    @Option(name: .long, help: "The port for /metrics and /health (default: 8080).")
+    @Option(name: .long, help: "Port for /metrics, /health and /ready. (default: 8080)")
     var httpPort: UInt16?
 
-    @Option(name: .long, help: "The port for ZooKeeper's clients (default: 2181).")
+    @Option(name: .long, help: "Port for ZooKeeper clients. (default: 2181)")
     var zookeeperPort: UInt16?
 
-    @Option(name: .long, help: "How many brokers, each a process of its own.")
+    @Option(name: .long, help: "Number of broker processes, from 1 to 9.")
     var brokers = 1
 
-    @Flag(name: .long, help: "Start a broker that died again (with --brokers).")
+    @Flag(name: .long, help: "Restart a broker that exits. Requires --brokers 2 or more.")
     var restart = false
 
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "Sets a property, as in a configuration file, of all brokers. May be given often.",
+            "Set a property on all brokers. May be repeated.",
             valueName: "name=value"))
     var override: [String] = []
 
     @OptionGroup var logging: LoggingOptions
 
     func validate() throws {
-        guard (1...9).contains(brokers) else { throw ValidationError("--brokers is a number from 1 to 9.") }
-        if restart, brokers == 1 { throw ValidationError("--restart goes with --brokers.") }
+        guard (1...9).contains(brokers) else { throw ValidationError("--brokers must be between 1 and 9.") }
+        if restart, brokers == 1 { throw ValidationError("--restart requires --brokers 2 or more.") }
         guard brokers > 1 else { return }
         for assignment in override {
             let name = assignment.prefix { $0 != "=" }
             if DevCluster.chosenNames.contains(String(name)) {
-                throw ValidationError("'\(name)' is chosen for each broker; it cannot be set for all.")
+                throw ValidationError("'\(name)' is set automatically with --brokers. Remove the override.")
             }
         }
     }
@@ -73,7 +72,7 @@ struct Dev: ParsableCommand {
             return try cluster.run(restarts: restart, logging)
         }
         if let count = DevCluster.count(in: directory) {
-            throw failure("\(directory) holds a cluster of \(count): start it with --brokers \(count)")
+            throw failure("\(directory) holds a cluster of \(count) brokers; start it with --brokers \(count)")
         }
         var properties = Properties()
         for assignment in override { properties.override(assignment) }

@@ -72,11 +72,11 @@ struct DevCluster {
 
     private func prepare() throws {
         if access("\(directory)/meta.properties", F_OK) == 0 {
-            throw failure("\(directory) holds the data of a single broker; name another directory by --data")
+            throw failure("\(directory) holds the data of a single broker; choose another directory with --data")
         }
         if let found = Self.count(in: directory), found != count {
             throw failure(
-                "\(directory) holds a cluster of \(found): start it with --brokers \(found), or name another by --data"
+                "\(directory) holds a cluster of \(found) brokers; start it with --brokers \(found), or choose another directory with --data"
             )
         }
         guard mkdir(directory, 0o755) == 0 || errno == EEXIST else {
@@ -151,7 +151,7 @@ struct DevCluster {
             var taken: Set<UInt16> = []
             let first = cluster.port
             for asked in [Int(first) + 100, Int(cluster.httpPort ?? 0), Int(cluster.zookeeperPort ?? 0)] where asked + cluster.count > Int(UInt16.max) {
-                throw failure("port \(asked) leaves no room for those behind it")
+                throw failure("port \(asked) is too high to give each broker a consecutive port; choose a lower port")
             }
             let kept = cluster.ids.map { Self.controller(of: cluster.file($0)) }
             taken.formUnion(kept.compactMap { $0 })

@@ -82,8 +82,8 @@ final class AdminSession {
                 silentSince = since
                 if now() >= since.adding(milliseconds: patienceMs) {
                     throw Failure.unavailable(
-                        "no answer from \(bootstrap), which accepts connections. The broker may be starting, or waiting for a quorum; "
-                            + "its /ready says which. Without a quorum: \(ClusterDiagnosis.noQuorumRemedy)")
+                        "no response from \(bootstrap), which accepts connections. The broker may be starting, or waiting for a quorum; "
+                            + "check its /ready endpoint. Without a quorum: \(ClusterDiagnosis.noQuorumRemedy)")
                 }
             }
             try turn(until: limit, wakingAt: now().adding(milliseconds: Self.pauseMs))
@@ -102,7 +102,7 @@ final class AdminSession {
         try poll(until: min(limit, wake))
         guard now() >= limit else { return }
         throw Failure.unavailable(
-            "no answer from \(bootstrap) within \(timeoutMs) ms" + (driver.isResolving ? "; a DNS lookup has not finished" : ""))
+            "no response from \(bootstrap) within \(timeoutMs) ms" + (driver.isResolving ? "; a DNS lookup has not finished" : ""))
     }
 
     private func poll(until limit: Instant) throws {

@@ -6,17 +6,17 @@ import Glibc
 struct ConnectionOptions: ParsableArguments {
     @Option(
         name: [.customShort("b"), .long],
-        help: ArgumentHelp("Brokers to ask first, comma-separated; NEEDLETAIL_BOOTSTRAP in the environment says it for all commands.", valueName: "host:port"))
+        help: ArgumentHelp("Comma-separated bootstrap brokers. NEEDLETAIL_BOOTSTRAP sets the default.", valueName: "host:port"))
     var bootstrap = getenv("NEEDLETAIL_BOOTSTRAP").map { String(cString: $0) } ?? "127.0.0.1:9092"
 
-    @Option(help: ArgumentHelp("How long one request may take.", valueName: "ms"))
+    @Option(help: ArgumentHelp("Timeout for each request.", valueName: "ms"))
     var requestTimeout: Int64 = ConnectionOptions.defaultTimeoutMs
 
     static let defaultTimeoutMs: Int64 = 30_000
 
     func validate() throws {
         if Endpoint.list(bootstrap) == nil {
-            throw ValidationError("'\(bootstrap)' is not host:port, or several of them separated by commas.")
+            throw ValidationError("'\(bootstrap)' is not host:port or a comma-separated list of them.")
         }
         if requestTimeout < 1 { throw ValidationError("--request-timeout must be at least 1.") }
     }

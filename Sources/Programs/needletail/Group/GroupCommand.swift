@@ -5,7 +5,7 @@ import Vocabulary
 struct GroupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "group",
-        abstract: "List, describe, reset and delete consumer groups; see how far behind they are.",
+        abstract: "Manage consumer groups and show their lag.",
         discussion: """
             Examples:
               needletail group list
@@ -19,7 +19,7 @@ struct GroupCommand: ParsableCommand {
 
 struct GroupList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "List the groups, their kind and state.",
+        commandName: "list", abstract: "List groups with their type and state.",
         discussion: """
             Examples:
               needletail group list
@@ -27,7 +27,7 @@ struct GroupList: ParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Print JSON, one line for each group.") var json = false
+    @Flag(help: "Print one line of JSON per group.") var json = false
 
     func run() throws {
         let groups = try GroupSession(connection).list()
@@ -40,7 +40,7 @@ struct GroupList: ParsableCommand {
                     ]))
             }
         } else if groups.isEmpty {
-            complain("there are no groups")
+            complain("no groups found")
         } else {
             printTable([["group", "type", "state", "coordinator"]] + groups.map { [$0.id, $0.type, $0.state, "\($0.coordinator)"] })
         }
@@ -49,7 +49,7 @@ struct GroupList: ParsableCommand {
 
 struct GroupDelete: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "delete", abstract: "Delete groups without members, and the offsets that were committed in their names.",
+        commandName: "delete", abstract: "Delete inactive groups and their committed offsets.",
         discussion: """
             Example:
               needletail group delete workers

@@ -3,10 +3,10 @@ import Vocabulary
 
 struct GroupDescribe: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "describe", abstract: "Show a group's members, what they read, and how far behind they are.",
+        commandName: "describe", abstract: "Show a group's members, assignments and lag.",
         discussion: """
-            --history shows why the group was rebalanced: who came, left, was silent for too long, or wanted something else. The \
-            broker that coordinates the group remembers the last ten times.
+            --history shows the cause of each rebalance, such as a member that joined, left, timed out or \
+            changed its subscription. The group coordinator keeps the last ten.
 
             Examples:
               needletail group describe workers
@@ -15,8 +15,8 @@ struct GroupDescribe: ParsableCommand {
 
     @Argument(help: "Names of the groups.") var names: [String]
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Why it was rebalanced.") var history = false
-    @Flag(help: "Print JSON, one line for each group.") var json = false
+    @Flag(help: "Show recent rebalances and their causes.") var history = false
+    @Flag(help: "Print one line of JSON per group.") var json = false
 
     func run() throws {
         let session = GroupSession(connection)
@@ -34,7 +34,7 @@ struct GroupDescribe: ParsableCommand {
     }
 
     private func show(_ group: DescribedGroup, _ lags: [PartitionLag]) {
-        let how = [group.assignor.isEmpty ? nil : "shared out by \(group.assignor)", group.epoch.map { "epoch \($0)" }].compactMap { $0 }
+        let how = [group.assignor.isEmpty ? nil : "assignor \(group.assignor)", group.epoch.map { "epoch \($0)" }].compactMap { $0 }
         print("\(group.name)  \(group.type)  \(group.state)  \(count(group.members.count, "member"))" + how.map { "  \($0)" }.joined())
         let owners = Dictionary(group.members.flatMap { member in member.partitions.map { ($0, member) } }) { first, _ in first }
         let known = Dictionary(uniqueKeysWithValues: lags.map { ($0.place, $0) })
@@ -53,7 +53,7 @@ struct GroupDescribe: ParsableCommand {
             for rebalance in group.rebalances.reversed() {
                 print("    \(PartitionLag.text(ofAge: max(0, wallClock().milliseconds - rebalance.time))) ago, epoch \(rebalance.epoch): \(rebalance.cause)")
             }
-            if group.rebalances.isEmpty { print("    none that its coordinator remembers") }
+            if group.rebalances.isEmpty { print("    none recorded by the current coordinator") }
         }
     }
 

@@ -21,9 +21,9 @@ struct PartitionLag {
 
 struct GroupLag: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "lag", abstract: "How far groups are behind, in records and in time.",
+        commandName: "lag", abstract: "Show consumer lag in records and in time.",
         discussion: """
-            The age is that of the next record that the group has not read.
+            AGE is the age of the next record that the group has to consume.
 
             Examples:
               needletail group lag
@@ -31,11 +31,11 @@ struct GroupLag: ParsableCommand {
               needletail group lag --json
             """)
 
-    @Argument(help: "Names of the groups; all by default.") var names: [String] = []
+    @Argument(help: "Names of the groups. (default: all)") var names: [String] = []
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Each partition by itself.") var partitions = false
-    @Flag(help: "Look again every second, until interrupted.") var watch = false
-    @Flag(help: "Print JSON, one line for each partition.") var json = false
+    @Flag(help: "Show one row per partition.") var partitions = false
+    @Flag(help: "Refresh every second until interrupted.") var watch = false
+    @Flag(help: "Print one line of JSON per partition.") var json = false
 
     func run() throws {
         let session = GroupSession(connection)
@@ -73,7 +73,7 @@ struct GroupLag: ParsableCommand {
                 rows.append([group, topic, known.isEmpty ? "-" : "\(total)", PartitionLag.text(ofAge: lags.compactMap(\.age).max())])
             }
         }
-        if rows.count == 1 { return complain("nobody reads or has committed anything") }
+        if rows.count == 1 { return complain("no assigned partitions or committed offsets found") }
         printTable(rows)
     }
 }

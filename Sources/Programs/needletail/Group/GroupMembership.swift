@@ -36,7 +36,7 @@ final class GroupMembership {
             // Others have our partitions by now.
             (epoch, partitions) = (0, [])
             return true
-        case .unsupportedVersion: throw Failure.failed("this broker does not share out partitions itself; that takes Kafka 4.0, or a Needletail")
+        case .unsupportedVersion: throw Failure.failed("the broker does not support the consumer group protocol (KIP-848); --group requires Needletail or Kafka 4.0 or later")
         case let error: throw Failure.failed(groupProblem(group, error, answer.errorMessage))
         }
         epoch = answer.memberEpoch

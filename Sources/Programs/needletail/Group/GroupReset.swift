@@ -4,10 +4,11 @@ import Vocabulary
 
 struct GroupReset: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "reset", abstract: "Have a group without members go on from another place.",
+        commandName: "reset", abstract: "Reset the offsets of an inactive group.",
         discussion: """
-            --to is 'earliest', 'latest', an offset, a time as 'time:2026-01-01T12:00' (UTC) or in ms since 1970, or how long ago as \
-            'ago:90m'. An offset that is not there any more, or not yet, becomes the nearest one that is.
+            --to accepts 'earliest', 'latest', an offset, a UTC time ('time:2026-01-01T12:00'), a Unix time \
+            in milliseconds ('time:1767268800000') or an age ('ago:90m'). An offset outside the log is moved \
+            to the nearest valid one.
 
             Examples:
               needletail group reset workers --topic orders --to earliest --dry-run
@@ -17,11 +18,11 @@ struct GroupReset: ParsableCommand {
 
     @Argument(help: "The group's name.") var name: String
     @OptionGroup var connection: ConnectionOptions
-    @Option(name: .shortAndLong, help: "Only this topic; may be repeated. By default all that the group has read.") var topic: [String] = []
-    @Option(name: .shortAndLong, help: "Only this partition; may be repeated.") var partition: [Int32] = []
-    @Option(help: ArgumentHelp("Where to go on.", valueName: "place")) var to: Place
-    @Flag(help: "Only show what it would come to.") var dryRun = false
-    @Flag(help: "Print JSON, one line for each partition.") var json = false
+    @Option(name: .shortAndLong, help: "Reset only this topic. May be repeated. (default: all with committed offsets)") var topic: [String] = []
+    @Option(name: .shortAndLong, help: "Reset only this partition. May be repeated.") var partition: [Int32] = []
+    @Option(help: ArgumentHelp("The position to reset to.", valueName: "position")) var to: Place
+    @Flag(help: "Print the new offsets without committing them.") var dryRun = false
+    @Flag(help: "Print one line of JSON per partition.") var json = false
 
     enum Place: ExpressibleByArgument {
         case earliest, latest, offset(Int64), time(Int64)
@@ -43,14 +44,14 @@ struct GroupReset: ParsableCommand {
     }
 
     func validate() throws {
-        if !partition.isEmpty, topic.count != 1 { throw ValidationError("--partition needs one --topic.") }
+        if !partition.isEmpty, topic.count != 1 { throw ValidationError("--partition requires exactly one --topic.") }
     }
 
     func run() throws {
         let groups = GroupSession(connection)
         let committed = try groups.committed(name)
         let places = try places(groups, committed)
-        if places.isEmpty { throw Failure.failed("group \(name) has committed nothing; say which --topic") }
+        if places.isEmpty { throw Failure.failed("group \(name) has no committed offsets; specify --topic") }
         let wanted = try targets(groups, places)
         if !dryRun {
             for (place, error) in try groups.commit(wanted, for: name) where error != .none {
@@ -70,7 +71,7 @@ struct GroupReset: ParsableCommand {
             printTable(
                 [["topic", "partition", "from", "to"]]
                     + wanted.keys.sorted().map { [$0.topic, "\($0.partition)", committed[$0].map(String.init) ?? "-", "\(wanted[$0]!)"] })
-            if dryRun { complain("nothing was changed: --dry-run") }
+            if dryRun { complain("dry run; nothing was changed") }
         }
     }
 
@@ -81,7 +82,7 @@ struct GroupReset: ParsableCommand {
         for name in topic {
             guard let known = view.topics[name], known.error == .none else { throw Failure.failed(topicProblem(name, .unknownTopicOrPartition, nil)) }
             let all = Array(0..<Int32(known.partitions.count))
-            if let bad = partition.first(where: { !all.contains($0) }) { throw Failure.failed("topic \(name) has no partition \(bad), only 0 to \(all.count - 1)") }
+            if let bad = partition.first(where: { !all.contains($0) }) { throw Failure.failed("topic \(name) has no partition \(bad); valid partitions are 0 to \(all.count - 1)") }
             places += (partition.isEmpty ? all : Set(partition).sorted()).map { TopicPartition(topic: name, partition: $0) }
         }
         return places
@@ -92,7 +93,7 @@ struct GroupReset: ParsableCommand {
             try groups.offsets(of: Dictionary(uniqueKeysWithValues: places.map { ($0, timestamp) }))
         }
         let (starts, ends) = (try ask(-2), try ask(-1))
-        if let silent = places.first(where: { starts[$0] == nil || ends[$0] == nil }) { throw Failure.failed("\(silent): nobody leads it, or its leader does not answer") }
+        if let silent = places.first(where: { starts[$0] == nil || ends[$0] == nil }) { throw Failure.failed("\(silent) has no leader, or its leader does not respond; run 'needletail cluster status'") }
         let found: [TopicPartition: Int64]
         switch to {
         case .earliest: found = starts

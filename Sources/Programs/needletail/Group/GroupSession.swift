@@ -7,8 +7,8 @@ import Wire
 /// What went wrong with a group, and what can be done about it where that is not plain.
 func groupProblem(_ name: String, _ code: ErrorCode, _ message: String?) -> String {
     switch code {
-    case .groupIdNotFound: "group \(name) does not exist; 'needletail group list' shows those that do"
-    case .nonEmptyGroup: "group \(name) has members; stop them first. One that died counts until its session ends"
+    case .groupIdNotFound: "group \(name) does not exist; run 'needletail group list' to list the groups"
+    case .nonEmptyGroup: "group \(name) has active members; stop them first, or wait for the sessions of crashed members to expire"
     default: "group \(name): \(ClientError.broker(code, message))"
     }
 }

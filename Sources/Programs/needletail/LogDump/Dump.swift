@@ -118,7 +118,7 @@ final class Dump {
                 "  \(row.partition) recovery point \(text(row.marks.recoveryPoint)), log start \(text(row.marks.startOffset)), "
                     + "high watermark \(text(row.marks.highWatermark))")
         }
-        if journal.isDamaged { problem(path, "is damaged: its next start reads all logs again") }
+        if journal.isDamaged { problem(path, "is corrupt; the broker will scan all logs at its next start") }
     }
 
     /// Kafka's checkpoint files: version, number of lines, lines.
@@ -129,10 +129,10 @@ final class Dump {
         for content in lines { line("  \(content)") }
         guard isCheckpoint else { return }
         guard lines.count >= 2, lines.first == "0", let announced = Int(lines[lines.startIndex + 1]) else {
-            return problem(path, "is not a checkpoint of version 0")
+            return problem(path, "is not a version 0 checkpoint file")
         }
         if announced != lines.count - 2 {
-            problem(path, "announces \(announced) entries and has \(lines.count - 2)")
+            problem(path, "declares \(announced) entries but has \(lines.count - 2)")
         }
     }
 }

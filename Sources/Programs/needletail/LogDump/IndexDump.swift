@@ -15,7 +15,7 @@ struct IndexDump {
     }
 
     func run(_ suffix: String) {
-        guard let base = segmentBase(path) else { return dump.problem(path, "is not named for an offset") }
+        guard let base = segmentBase(path) else { return dump.problem(path, "the file name is not a base offset") }
         guard let bytes = readBytes(path) else {
             return dump.problem(path, "cannot be read: \(describe(errno))")
         }
@@ -28,7 +28,7 @@ struct IndexDump {
 
     /// Whole entries, without the zeros at the end that are only set aside.
     private func entryCount(_ bytes: [UInt8], _ size: Int) -> Int {
-        if bytes.count % size != 0 { dump.problem(path, "\(bytes.count) bytes are no multiple of \(size)") }
+        if bytes.count % size != 0 { dump.problem(path, "the size of \(bytes.count) bytes is not a multiple of \(size)") }
         var count = bytes.count / size
         while count > 1, bytes[(count - 1) * size..<count * size].allSatisfy({ $0 == 0 }) { count -= 1 }
         if count == 1, bytes.count > size, bytes[..<size].allSatisfy({ $0 == 0 }) { count = 0 }
@@ -60,14 +60,14 @@ struct IndexDump {
 
     private func offsets(_ bytes: [UInt8], _ base: Int64) {
         let places = places()
-        if places == nil { dump.problem(path, "has no segment beside it") }
+        if places == nil { dump.problem(path, "has no matching .log file") }
         var last: (offset: Int64, position: Int64) = (-1, -1)
         for index in 0..<entryCount(bytes, 8) {
             let offset = base + Int64(load(bytes, index * 8, as: Int32.self))
             let position = Int64(load(bytes, index * 8 + 4, as: Int32.self))
             if dump.printsEntries { dump.line("  offset \(offset) position \(position)") }
             if offset <= last.offset || position <= last.position, index > 0 {
-                dump.problem(path, "entry \(index) (offset \(offset), position \(position)) does not rise")
+                dump.problem(path, "entry \(index) (offset \(offset), position \(position)) is out of order")
             }
             last = (offset, position)
             guard let places else { continue }
@@ -76,7 +76,7 @@ struct IndexDump {
                 dump.problem(path, "entry \(index): no batch begins at position \(position)")
             } else if offset < places[at].base || at > 0 && places[at - 1].last >= offset {
                 dump.problem(
-                    path, "entry \(index): offset \(offset) is not to be found from position \(position) on")
+                    path, "entry \(index): offset \(offset) does not match the batch at position \(position)")
             }
         }
     }
@@ -91,7 +91,7 @@ struct IndexDump {
             let offset = base + Int64(load(bytes, index * 12 + 8, as: Int32.self))
             if dump.printsEntries { dump.line("  time \(time) offset \(offset)") }
             if time < last.time || offset < last.offset {
-                dump.problem(path, "entry \(index) (time \(time), offset \(offset)) does not rise")
+                dump.problem(path, "entry \(index) (time \(time), offset \(offset)) is out of order")
             }
             last = (time, offset)
             guard let places else { continue }
@@ -101,7 +101,7 @@ struct IndexDump {
                 reach += 1
             }
             if time > known {
-                dump.problem(path, "entry \(index): no record up to offset \(offset) has time \(time), only \(known)")
+                dump.problem(path, "entry \(index): timestamp \(time) exceeds \(known), the maximum up to offset \(offset)")
             }
             while at < places.count, places[at].last <= offset {
                 largest = max(largest, places[at].maxTimestamp)
@@ -109,7 +109,7 @@ struct IndexDump {
             }
             if largest > time {
                 dump.problem(
-                    path, "entry \(index): a record before offset \(offset) has time \(largest) > \(time)")
+                    path, "entry \(index): a record before offset \(offset) has timestamp \(largest) > \(time)")
             }
         }
     }

@@ -33,10 +33,10 @@ struct QuorumDump {
         var isWhole = false
         while let head = read(file, 8) {
             if head.isEmpty { break }
-            if isWhole { return dump.problem(path, "has bytes behind its end") }
+            if isWhole { return dump.problem(path, "has trailing bytes after the footer") }
             let length = Self.integer(head, at: 0)
             guard head.count == 8, length > 0, let body = read(file, length), body.count == length else {
-                return dump.problem(path, "is cut off in section \(sections)")
+                return dump.problem(path, "is truncated in section \(sections)")
             }
             guard body.withUnsafeBytes({ crc32c($0) }) == UInt32(Self.integer(head, at: 4)) else {
                 return dump.problem(path, "section \(sections) fails its checksum")
@@ -46,12 +46,12 @@ struct QuorumDump {
             case Self.footer:
                 isWhole = true
                 if !ends(body, sections: sections) {
-                    return dump.problem(path, "has not as many sections as it says")
+                    return dump.problem(path, "the section count does not match the footer")
                 }
             case let kind where Self.names[kind] != nil && sections > 0:
                 counts[kind, default: (0, 0)].sections += 1
                 counts[kind]!.bytes += length - 1
-            default: return dump.problem(path, "section \(sections) is of unknown kind \(body[0])")
+            default: return dump.problem(path, "section \(sections) has unknown type \(body[0])")
             }
             sections += 1
         }
@@ -59,7 +59,7 @@ struct QuorumDump {
             guard let found = counts[kind] else { continue }
             dump.line("  \(name): \(count(found.sections, "section")), \(count(found.bytes, "byte"))")
         }
-        if !isWhole { dump.problem(path, "lacks its end: it was never finished") }
+        if !isWhole { dump.problem(path, "is incomplete: the footer is missing") }
     }
 
     /// - Returns: fewer bytes at the file's end; nil when it cannot be read.
@@ -86,15 +86,15 @@ struct QuorumDump {
             let end = try input.integer(Int64.self)
             let term = try input.integer(Int32.self)
             let timestamp = try input.integer(Int64.self)
-            dump.line("  all below offset \(end), last of term \(term), at time \(timestamp)")
+            dump.line("  end offset \(end), last term \(term), timestamp \(timestamp)")
             let offset = try input.integer(Int64.self)
             if offset >= 0 { dump.line("  voters since offset \(offset):") }
             let voters = try input.array(itemBytesMin: 23, Self.voter)
-            if voters.isEmpty { dump.line("  no voters are known") }
+            if voters.isEmpty { dump.line("  no voters recorded") }
             for voter in voters { dump.line("  voter \(voter)") }
             try input.end()
         } catch {
-            dump.problem(path, "begins with what cannot be read: \(error)")
+            dump.problem(path, "has a corrupt header: \(error)")
         }
     }
 
@@ -124,7 +124,7 @@ struct QuorumDump {
         let copy = covered + "crc32c=\(checksum)\n"
         if lines.last.map({ $0 + "\n" }) != "crc32c=\(checksum)\n" { return dump.problem(path, "fails its checksum") }
         let gap = String(repeating: "\n", count: max(0, Self.pageBytes - copy.utf8.count))
-        if text != copy + gap + copy { dump.problem(path, "has two copies, and they are not the same") }
+        if text != copy + gap + copy { dump.problem(path, "the two copies of the state differ") }
     }
 
     private static var pageBytes: Int { 4096 }

@@ -27,7 +27,7 @@ struct SegmentDump {
                 continue
             case .end: break
             case .zeros(let count):
-                dump.line("  \(count) bytes of zeros at the end: set aside, not yet written")
+                dump.line("  \(count) bytes of zeros at the end (preallocated)")
             case .bad(let reason): dump.problem(path, "at position \(position): \(reason)")
             }
             break
@@ -56,12 +56,12 @@ struct SegmentDump {
         if !batchChecksumHolds(bytes.span.bytes, header: header) {
             dump.problem(
                 path,
-                "at position \(position): the checksum of offsets \(header.baseOffset)-\(header.lastOffset) is wrong"
+                "at position \(position): checksum mismatch in offsets \(header.baseOffset)-\(header.lastOffset)"
             )
         }
         if header.baseOffset < next {
             dump.problem(
-                path, "at position \(position): offset \(header.baseOffset) where \(next) or more was due")
+                path, "at position \(position): found offset \(header.baseOffset), expected at least \(next)")
         }
         if header.lastOffsetDelta < 0 || header.recordCount < 0
             || header.recordCount > header.lastOffsetDelta &+ 1
@@ -136,11 +136,11 @@ final class SegmentReader {
         if head.allSatisfy({ $0 == 0 }), restIsZero() { return .zeros(left) }
         let header: BatchHeader
         do throws(RecordError) { header = try BatchHeader(head.span.bytes, at: 0) } catch {
-            return .bad("no batch begins here (\(error)); \(left) bytes are left")
+            return .bad("invalid batch header (\(error)); \(left) bytes are left")
         }
         guard Int64(header.sizeInBytes) <= left else {
             return .bad(
-                "a batch of \(header.sizeInBytes) bytes (offset \(header.baseOffset)), and \(left) bytes are left"
+                "truncated batch at offset \(header.baseOffset): its size is \(header.sizeInBytes) bytes, but \(left) bytes are left"
             )
         }
         let bytes = read(header.sizeInBytes)

@@ -19,7 +19,7 @@ struct SnapshotDump {
             let snapshot = try ProducerSnapshot(bytes.span.bytes, &at, version: version)
             // The checksum covers what follows it.
             let crc = crc32c(bytes.span.bytes.extracting(6..<bytes.count))
-            if crc != snapshot.crc { dump.problem(path, "the checksum is wrong") }
+            if crc != snapshot.crc { dump.problem(path, "fails its checksum") }
             dump.line("  \(count(snapshot.producerEntries.count, "producer"))")
             for entry in snapshot.producerEntries {
                 var text = "  producer \(entry.producerId)/\(entry.epoch) last sequence \(entry.lastSequence)"
@@ -30,7 +30,7 @@ struct SnapshotDump {
                 dump.line(text)
             }
         } catch {
-            dump.problem(path, "is damaged: \(error)")
+            dump.problem(path, "is corrupt: \(error)")
         }
     }
 }

@@ -8,14 +8,16 @@ struct ConsumeCommand: ParsableCommand {
         commandName: "consume",
         abstract: "Print a topic's records.",
         discussion: """
-            Ends when it has printed all that was there when it began; with --follow it waits for more.
+            Stops at the end offsets that it finds at startup. With --follow, waits for new records.
 
-            With --group all that read in the group's name share the partitions, and go on where the group left off: --from and \
-            --timestamp count only where it has never been. A record is committed once it is printed.
+            With --group, joins a consumer group and resumes from its committed offsets. --from and \
+            --timestamp then apply only to partitions without one. An offset is committed after its record \
+            is printed.
 
-            --format is 'value', 'key-value' (with a tab between), 'json' (one object a line; bytes that are no UTF-8 as \
-            keyBase64 and valueBase64), or a template of %t topic, %p partition, %o offset, %k key, %v value, \
-            %T timestamp in ms, %h headers, %K and %V sizes of key and value (-1 for null), %% and \\n \\t \\0.
+            --format is 'value', 'key-value' (tab-separated), 'json' (one object per line, with keyBase64 \
+            and valueBase64 for data that is not UTF-8) or a template. A template may contain %t topic, %p \
+            partition, %o offset, %k key, %v value, %T timestamp in ms, %h headers, %K key size and %V value \
+            size (-1 for null), %%, \\n, \\t and \\0.
 
             On a terminal, control characters other than newline and tab are escaped. A pipe or a file gets the exact bytes.
 
@@ -32,21 +34,22 @@ struct ConsumeCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(
         parsing: .unconditional, help: """
-            beginning, end, an offset (-5 means five before the end; a transaction's end takes one, too), or a time: 'ago:90m', \
-            'time:2026-01-01T12:00' (UTC).
+            Where to start: beginning (the default), end, an offset, 'ago:90m' or 'time:2026-01-01T12:00' \
+            (UTC). A negative offset counts back from the end of each partition, including transaction \
+            markers.
             """)
     var from: From?
-    @Option(help: ArgumentHelp("Begin with records of this time (ms since 1970) or later.", valueName: "ms"))
+    @Option(help: ArgumentHelp("Start at this Unix time in milliseconds.", valueName: "ms"))
     var timestamp: Int64?
-    @Option(name: .shortAndLong, help: "Only this partition; may be repeated.") var partition: [Int32] = []
-    @Option(name: .shortAndLong, help: ArgumentHelp("Share the partitions with others of this group.", valueName: "name")) var group: String?
-    @Flag(name: [.customShort("F"), .long], help: "Go on when the end is reached, until interrupted.")
+    @Option(name: .shortAndLong, help: "Read only this partition. May be repeated.") var partition: [Int32] = []
+    @Option(name: .shortAndLong, help: ArgumentHelp("Join this consumer group.", valueName: "name")) var group: String?
+    @Flag(name: [.customShort("F"), .long], help: "Wait for new records until interrupted.")
     var follow = false
-    @Option(name: .shortAndLong, help: "Stop after so many records.") var count: Int?
-    @Option(name: .shortAndLong, help: ArgumentHelp("How to print a record.", valueName: "format"))
+    @Option(name: .shortAndLong, help: "Stop after this many records.") var count: Int?
+    @Option(name: .shortAndLong, help: ArgumentHelp("Output format or template.", valueName: "format"))
     var format: RecordFormat = .valueOnly
-    @Flag(help: "Show records of transactions that are open or were aborted, too.") var uncommitted = false
-    @Flag(name: .shortAndLong, help: "Say on standard error how many records there were.") var verbose = false
+    @Flag(help: "Include records of open and aborted transactions (read_uncommitted).") var uncommitted = false
+    @Flag(name: .shortAndLong, help: "Print the record count to standard error.") var verbose = false
 
     enum From: ExpressibleByArgument {
         case beginning, end, offset(Int64), time(Int64)
@@ -70,10 +73,10 @@ struct ConsumeCommand: ParsableCommand {
 
     func validate() throws {
         if from != nil, timestamp != nil {
-            throw ValidationError("--from and --timestamp exclude each other.")
+            throw ValidationError("--from and --timestamp cannot be used together.")
         }
-        if group != nil, !partition.isEmpty { throw ValidationError("--group and --partition exclude each other.") }
-        if group == "" { throw ValidationError("--group needs a name.") }
+        if group != nil, !partition.isEmpty { throw ValidationError("--group and --partition cannot be used together.") }
+        if group == "" { throw ValidationError("--group must not be empty.") }
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
         if let timestamp, timestamp < 0 { throw ValidationError("--timestamp must not be negative.") }
     }

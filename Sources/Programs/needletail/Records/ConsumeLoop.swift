@@ -47,7 +47,7 @@ final class ConsumeLoop {
             }
             if driver.isInterrupted { throw ExitCode(130) }
             guard now() < limit else {
-                throw Failure.unavailable("no answer from the broker; is it running?")
+                throw Failure.unavailable("no response from the broker; is it running?")
             }
             driver.turn(until: limit)
         }
@@ -59,7 +59,7 @@ final class ConsumeLoop {
 
     private func select(_ wanted: [Int32], _ partitions: Int) throws -> [TopicPartition] {
         if let bad = wanted.first(where: { $0 < 0 || $0 >= partitions }) {
-            throw Failure.failed("topic \(topic) has no partition \(bad), only 0 to \(partitions - 1)")
+            throw Failure.failed("topic \(topic) has no partition \(bad); valid partitions are 0 to \(partitions - 1)")
         }
         let numbers = wanted.isEmpty ? Array(0..<Int32(partitions)) : Set(wanted).sorted()
         return numbers.map { TopicPartition(topic: topic, partition: $0) }
@@ -90,7 +90,7 @@ final class ConsumeLoop {
 
     private func sayTrouble() {
         let found = Set(driver.machines[0].consumer.troubled(forMs: Self.troubleMs, at: now()))
-        for place in found.subtracting(troubled).sorted() { complain("\(place) cannot be read now: its leader is away, or does not answer. Waiting.") }
+        for place in found.subtracting(troubled).sorted() { complain("\(place) has no leader, or its leader does not respond; retrying") }
         troubled = found
     }
 
@@ -110,13 +110,13 @@ final class ConsumeLoop {
         output.flush()
         failures += driver.with(0) { client, _ in client.takeFailures() }
         for (place, error) in failures { complain("error: \(place): \(explain(error))") }
-        if let problem = output.problem { throw Failure.failed("standard output takes no more: \(problem)") }
+        if let problem = output.problem { throw Failure.failed("cannot write to standard output: \(problem)") }
         if !failures.isEmpty { throw ExitCode.failure }
     }
 
     private func explain(_ error: ClientError) -> String {
         if case .broker(.offsetOutOfRange, _) = error {
-            return "there is no such offset; 'needletail topic describe \(Escape.shellWord(topic))' shows start and end"
+            return "offset out of range; run 'needletail topic describe \(Escape.shellWord(topic))' to see the start and end offsets"
         }
         return "\(error)"
     }

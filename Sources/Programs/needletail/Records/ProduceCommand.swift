@@ -9,11 +9,12 @@ struct ProduceCommand: ParsableCommand {
         commandName: "produce",
         abstract: "Send the lines of standard input as records.",
         discussion: """
-            A line is a value, or with --key-separator a key and a value. Records with equal keys go to the same \
-            partition, the one that Kafka's Java client and kafka-python choose; librdkafka (confluent-kafka, kcat) chooses \
-            others unless its partitioner is murmur2_random. Sending is idempotent unless --acks is 0 or 1: nothing is \
-            lost, doubled or reordered. What was delivered is said on standard error; the exit code is 1 when anything \
-            was not.
+            Each line is a value, or a key and a value with --key-separator. Keys are partitioned as by \
+            Kafka's Java client and kafka-python. librdkafka (confluent-kafka, kcat) chooses the same \
+            partitions only with partitioner=murmur2_random.
+
+            With --acks all, the producer is idempotent, so retries do not duplicate or reorder records. \
+            Prints a summary to standard error, and exits with 1 if any record was not delivered.
 
             Examples:
               echo 'hello' | needletail produce greetings
@@ -25,26 +26,26 @@ struct ProduceCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(
         name: [.customShort("K"), .long],
-        help: "What stands between key and value; by default lines have no key.")
+        help: "Split each line into key and value at this text. (default: no key)")
     var keySeparator: String?
-    @Option(help: "A key or value that equals this text is null.") var null: String?
+    @Option(help: "Send a key or value that equals this text as null, as for a tombstone.") var null: String?
     @Option(
         name: [.customShort("H"), .long],
-        help: ArgumentHelp("A header of every record; may be repeated.", valueName: "name=value"))
+        help: ArgumentHelp("Add a header to every record. May be repeated.", valueName: "name=value"))
     var header: [ConfigPair] = []
-    @Option(name: .shortAndLong, help: "The partition of all records; by default the key decides.")
+    @Option(name: .shortAndLong, help: "Send all records to this partition instead of partitioning by key.")
     var partition: Int32?
-    @Option(name: .shortAndLong, help: "all, 1 or 0: who must have a record before it counts as delivered.")
+    @Option(name: .shortAndLong, help: "Wait for all in-sync replicas (all), the leader (1) or no response (0).")
     var acks: Acks = .all
-    @Option(name: [.customShort("z"), .long], help: "none, gzip, snappy, lz4 or zstd.")
+    @Option(name: [.customShort("z"), .long], help: "Compression codec.")
     var compression: Compression = .none
-    @Option(help: ArgumentHelp("How large a batch may become.", valueName: "bytes")) var batchBytes =
+    @Option(help: ArgumentHelp("Maximum batch size.", valueName: "bytes")) var batchBytes =
         64 * 1024
     @Option(help: ArgumentHelp("How long a batch waits for more records.", valueName: "ms")) var lingerMs:
         Int64 = 5
     @Option(help: ArgumentHelp("How long to keep trying to deliver a record.", valueName: "ms"))
     var deliveryTimeout: Int64 = 120_000
-    @Flag(name: .shortAndLong, help: "Say nothing when all went well.") var quiet = false
+    @Flag(name: .shortAndLong, help: "Do not print the summary on success.") var quiet = false
 
     enum Acks: String, ExpressibleByArgument, CaseIterable {
         case all, one = "1", none = "0"

@@ -102,7 +102,7 @@ final class ProduceLoop {
             if driver.isInterrupted { throw ExitCode(130) }
             guard now() < limit else {
                 throw cluster.viewAge == 0
-                    ? Failure.unavailable("no answer from the broker; is it running?")
+                    ? Failure.unavailable("no response from the broker; is it running?")
                     : Failure.failed(
                         "topic \(topic) does not exist; create it: needletail topic create \(Escape.shellWord(topic))")
             }

@@ -7,8 +7,8 @@ struct TopicAlter: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "alter", abstract: "Change a topic's configuration or add partitions.",
         discussion: """
-            Configurations that are not named stay as they are. Partitions can only become more; records that are there \
-            already stay where they are, so keys may change their partition.
+            Other properties keep their values. The partition count can only increase. Existing records are \
+            not moved, so a key may map to a different partition afterwards.
 
             Examples:
               needletail topic alter orders --config retention.ms=3600000
@@ -20,16 +20,16 @@ struct TopicAlter: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(
         name: .shortAndLong,
-        help: ArgumentHelp("Set a configuration; may be repeated.", valueName: "name=value"))
+        help: ArgumentHelp("Set a topic property. May be repeated.", valueName: "name=value"))
     var config: [ConfigPair] = []
     @Option(
-        help: ArgumentHelp("Take a configuration back to its default; may be repeated.", valueName: "name"))
+        help: ArgumentHelp("Reset a property to its default. May be repeated.", valueName: "name"))
     var deleteConfig: [String] = []
-    @Option(name: .shortAndLong, help: "How many partitions there shall be.") var partitions: Int32?
+    @Option(name: .shortAndLong, help: "The new total number of partitions.") var partitions: Int32?
 
     func validate() throws {
         if config.isEmpty, deleteConfig.isEmpty, partitions == nil {
-            throw ValidationError("Nothing to change: give --config, --delete-config or --partitions.")
+            throw ValidationError("Nothing to change. Specify --config, --delete-config or --partitions.")
         }
     }
 
@@ -41,7 +41,7 @@ struct TopicAlter: ParsableCommand {
             let response = try asking { try session.call(request) }
             for answer in response.responses { try check(answer.errorCode, answer.errorMessage) }
             for pair in config { print("\(name): \(pair.name)=\(pair.value)") }
-            for key in deleteConfig { print("\(name): \(key) has its default again") }
+            for key in deleteConfig { print("\(name): \(key) reset to its default") }
         }
         if let partitions {
             let response = try asking {

@@ -6,7 +6,7 @@ import Vocabulary
 struct TopicCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "topic",
-        abstract: "Create, list, describe, alter, move and delete topics.",
+        abstract: "Manage topics, their replicas and their leaders.",
         discussion: """
             Examples:
               needletail topic create orders --partitions 6 --config retention.ms=86400000
@@ -26,8 +26,8 @@ struct TopicCommand: ParsableCommand {
 /// What went wrong with a topic, and what can be done about it where that is not plain.
 func topicProblem(_ name: String, _ code: ErrorCode, _ message: String?) -> String {
     switch code {
-    case .unknownTopicOrPartition: "topic \(name) does not exist; 'needletail topic list' shows those that do"
-    case .topicAlreadyExists: "topic \(name) exists already; 'needletail topic alter' changes it"
+    case .unknownTopicOrPartition: "topic \(name) does not exist; run 'needletail topic list' to list the topics"
+    case .topicAlreadyExists: "topic \(name) already exists; use 'needletail topic alter' to change it"
     default: "topic \(name): \(ClientError.broker(code, message))"
     }
 }

@@ -15,20 +15,20 @@ struct TopicCreate: ParsableCommand {
 
     @Argument(help: "Names of the topics.") var names: [String]
     @OptionGroup var connection: ConnectionOptions
-    @Option(name: .shortAndLong, help: "Partitions of each; the broker's num.partitions by default.")
+    @Option(name: .shortAndLong, help: "Partitions per topic. (default: the broker's num.partitions)")
     var partitions: Int32?
-    @Option(help: "Replicas of each partition; the broker's default.replication.factor by default.")
+    @Option(help: "Replicas per partition. (default: the broker's default.replication.factor)")
     var replicationFactor: Int16?
     @Option(
         name: .shortAndLong,
-        help: ArgumentHelp("A topic configuration; may be repeated.", valueName: "name=value"))
+        help: ArgumentHelp("Set a topic property. May be repeated.", valueName: "name=value"))
     var config: [ConfigPair] = []
-    @Flag(help: "A topic that exists already is no error.") var ifNotExists = false
-    @Flag(help: "Only ask whether it could be done.") var validateOnly = false
-    @Flag(help: "Print JSON, one line for each topic.") var json = false
+    @Flag(help: "Succeed if a topic already exists.") var ifNotExists = false
+    @Flag(help: "Validate the request without creating anything.") var validateOnly = false
+    @Flag(help: "Print one line of JSON per topic.") var json = false
 
     func validate() throws {
-        if names.isEmpty { throw ValidationError("Name at least one topic.") }
+        if names.isEmpty { throw ValidationError("Specify at least one topic.") }
         if let partitions, partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
     }
 
@@ -64,7 +64,7 @@ struct TopicCreate: ParsableCommand {
         } else {
             let partitions =
                 topic.numPartitions > 0 ? " with \(count(Int(topic.numPartitions), "partition"))" : ""
-            print(isNew ? "created \(topic.name)\(partitions)" : "\(topic.name) exists already")
+            print(isNew ? "created \(topic.name)\(partitions)" : "\(topic.name) already exists")
         }
     }
 }

@@ -7,7 +7,7 @@ struct TopicDescribe: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "describe", abstract: "Show partitions, leaders, offsets and configuration of topics.",
         discussion: """
-            Configurations at their default are left out unless --all-configs is given.
+            Properties with default values are shown only with --all-configs.
 
             Examples:
               needletail topic describe orders
@@ -15,12 +15,12 @@ struct TopicDescribe: ParsableCommand {
               needletail topic describe --under-replicated
             """)
 
-    @Argument(help: "Names of the topics; all by default.") var names: [String] = []
+    @Argument(help: "Names of the topics. (default: all)") var names: [String] = []
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Configurations at their default too.") var allConfigs = false
-    @Flag(help: "Print JSON, one line for each topic.") var json = false
-    @Flag(help: "Only partitions with replicas that are not in sync.") var underReplicated = false
-    @Flag(help: "Only partitions that nobody leads.") var unavailable = false
+    @Flag(help: "Include properties with default values.") var allConfigs = false
+    @Flag(help: "Print one line of JSON per topic.") var json = false
+    @Flag(help: "Show only partitions with replicas outside the ISR.") var underReplicated = false
+    @Flag(help: "Show only partitions without a leader.") var unavailable = false
 
     func run() throws {
         let session = AdminSession(connection)

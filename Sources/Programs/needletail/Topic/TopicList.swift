@@ -6,7 +6,7 @@ import Vocabulary
 
 struct TopicList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "List the topics, one name a line.",
+        commandName: "list", abstract: "List topics, one per line.",
         discussion: """
             Examples:
               needletail topic list
@@ -14,8 +14,8 @@ struct TopicList: ParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "The cluster's own topics too.") var `internal` = false
-    @Flag(help: "Print JSON, one line for each topic.") var json = false
+    @Flag(help: "Include internal topics.") var `internal` = false
+    @Flag(help: "Print one line of JSON per topic.") var json = false
 
     func run() throws {
         let view = try asking { try AdminSession(connection).refresh(topics: nil) }
@@ -45,12 +45,12 @@ struct TopicDelete: ParsableCommand {
 
     @Argument(help: "Names of the topics.") var names: [String]
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "A topic that does not exist is no error.") var ifExists = false
-    @Flag(help: "Also topics in which the brokers keep groups and transactions: all that they know of them is lost.") var force = false
+    @Flag(help: "Succeed if a topic does not exist.") var ifExists = false
+    @Flag(help: "Allow deleting internal topics, which loses all committed offsets or transaction state.") var force = false
 
     func validate() throws {
         if !force, let name = names.first(where: TopicName.isInternal) {
-            throw ValidationError("\(name) is the brokers' own: without it all groups forget how far they have read, or transactions are lost. --force deletes it.")
+            throw ValidationError("\(name) is an internal topic. Deleting it loses all committed offsets or transaction state. Pass --force to delete it anyway.")
         }
     }
 

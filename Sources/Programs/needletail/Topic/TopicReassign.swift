@@ -8,8 +8,9 @@ struct TopicReassign: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reassign", abstract: "Move a topic's partitions to other brokers.",
         discussion: """
-            The new replicas copy what there is before the old ones go; producers and consumers go on meanwhile. The first broker named is \
-            the one that shall lead. A command that is interrupted leaves the move going on.
+            New replicas catch up before the old ones are removed, while producers and consumers keep \
+            running. The first broker in --replicas is the preferred leader. Interrupting the command does \
+            not cancel the reassignment.
 
             Examples:
               needletail topic reassign orders --replicas 2,3,4 --wait
@@ -19,14 +20,14 @@ struct TopicReassign: ParsableCommand {
 
     @Argument(help: "The topic's name.") var name: String
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: ArgumentHelp("The brokers that are to have it, comma-separated.", valueName: "ids")) var replicas: String?
-    @Option(name: .shortAndLong, help: "Only that partition.") var partition: Int32?
-    @Flag(help: "Take back what is going on.") var cancel = false
-    @Flag(help: "Return when the move is done.") var wait = false
+    @Option(help: ArgumentHelp("Comma-separated broker ids of the new replicas.", valueName: "ids")) var replicas: String?
+    @Option(name: .shortAndLong, help: "Reassign only this partition.") var partition: Int32?
+    @Flag(help: "Cancel the reassignment in progress.") var cancel = false
+    @Flag(help: "Wait until the reassignment completes.") var wait = false
 
     func validate() throws {
-        guard (replicas == nil) == cancel else { throw ValidationError("Give --replicas, or --cancel.") }
-        if let replicas, ids(replicas) == nil { throw ValidationError("--replicas takes broker ids, as in 1,2,3.") }
+        guard (replicas == nil) == cancel else { throw ValidationError("Specify either --replicas or --cancel.") }
+        if let replicas, ids(replicas) == nil { throw ValidationError("--replicas must be a list of broker ids, such as 1,2,3.") }
     }
 
     private func ids(_ text: String) -> [Int32]? {
@@ -47,7 +48,7 @@ struct TopicReassign: ParsableCommand {
             throw Failure.failed("\(name)-\(answer.partitionIndex): \(ClientError.broker(.of(answer.errorCode), answer.errorMessage))")
         }
         if wait { try waitUntilDone(session, chosen) }
-        guard let replicas else { return print("\(name): moves are taken back") }
+        guard let replicas else { return print("\(name): reassignment cancelled") }
         print("\(name): \(count(chosen.count, "partition")) \(wait ? "moved" : "moving") to \(replicas)")
     }
 
@@ -73,10 +74,11 @@ struct TopicReassign: ParsableCommand {
 
 struct TopicElect: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "elect", abstract: "Have the first replica of each partition lead again.",
+        commandName: "elect", abstract: "Run a preferred or unclean leader election.",
         discussion: """
-            After a broker was away, others lead what it led before. Partitions whose first replica is not in sync stay as they are.
-            The exit code is 1 if an election fails for any other reason, as when --unclean finds no running replica.
+            Moves leadership back to each partition's preferred (first) replica, for example after a \
+            restart. Skips partitions whose preferred replica is not in the ISR. Exits with 1 if an election \
+            fails for any other reason, as when --unclean finds no running replica.
 
             Examples:
               needletail topic elect
@@ -84,9 +86,9 @@ struct TopicElect: ParsableCommand {
               needletail topic elect orders --unclean
             """)
 
-    @Argument(help: "Names of the topics; all by default.") var names: [String] = []
+    @Argument(help: "Names of the topics. (default: all)") var names: [String] = []
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Let any replica lead where none can that has everything. What it lacks is lost.") var unclean = false
+    @Flag(help: "Elect an out-of-sync replica for partitions without a leader. May lose committed records.") var unclean = false
 
     func run() throws {
         let session = AdminSession(connection)
@@ -103,7 +105,7 @@ struct TopicElect: ParsableCommand {
         for (topic, answer) in answers where answer.errorCode != 0 && ErrorCode.of(answer.errorCode) != .electionNotNeeded {
             complain("\(topic)-\(answer.partitionId): \(ClientError.broker(.of(answer.errorCode), answer.errorMessage))")
         }
-        print("\(count(elected.count, "partition")) got another leader")
+        print("elected a new leader for \(count(elected.count, "partition"))")
         // Skipping a preferred replica that is out of sync is documented behavior, though Kafka's tool fails on it.
         let expected: [ErrorCode] = [.none, .electionNotNeeded, .preferredLeaderNotAvailable]
         if answers.contains(where: { !expected.contains(.of($0.1.errorCode)) }) { throw ExitCode.failure }

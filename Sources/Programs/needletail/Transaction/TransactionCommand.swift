@@ -7,7 +7,7 @@ import Vocabulary
 struct TransactionCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "transaction",
-        abstract: "List, describe and abort transactions; find those that hang.",
+        abstract: "List, describe and abort transactions.",
         discussion: """
             Examples:
               needletail transaction list
@@ -20,10 +20,11 @@ struct TransactionCommand: ParsableCommand {
 
 struct TransactionList: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "List transactional ids, or transactions that hang.",
+        commandName: "list", abstract: "List transactional ids or hanging transactions.",
         discussion: """
-            A transaction hangs when a partition has it open and its coordinator knows nothing of that: nobody will end it, and readers \
-            of committed records get no further. Only those are looked at that have been silent for longer than any transaction may take.
+            A hanging transaction is open in a partition but unknown to its coordinator. It never completes, \
+            and blocks read_committed consumers. --hanging checks only producers that have been idle for \
+            --silent-for minutes.
 
             Examples:
               needletail transaction list --state Ongoing --pattern 'payments-.*'
@@ -31,16 +32,16 @@ struct TransactionList: ParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: "Only those in this state: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort.") var state: [String] = []
-    @Option(help: "Only ids that match this regular expression.") var pattern: String?
-    @Flag(help: "Look for transactions in partitions that no coordinator will end.") var hanging = false
-    @Option(help: "With --hanging: look into these topics only.") var topic: [String] = []
-    @Option(help: "With --hanging: how long the producer has been silent, in minutes.") var silentFor = 15
-    @Flag(help: "Print JSON, one line for each.") var json = false
+    @Option(help: "Filter by state: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort.") var state: [String] = []
+    @Option(help: "Show only ids that match this regular expression.") var pattern: String?
+    @Flag(help: "Search the partitions for hanging transactions.") var hanging = false
+    @Option(help: "With --hanging, search only this topic. May be repeated.") var topic: [String] = []
+    @Option(help: "With --hanging, the producer's minimum idle time in minutes.") var silentFor = 15
+    @Flag(help: "Print one JSON object per line.") var json = false
 
     func validate() throws {
-        if hanging, !state.isEmpty || pattern != nil { throw ValidationError("--state and --pattern do not go with --hanging") }
-        if !hanging, !topic.isEmpty { throw ValidationError("--topic goes with --hanging") }
+        if hanging, !state.isEmpty || pattern != nil { throw ValidationError("--state and --pattern cannot be used with --hanging.") }
+        if !hanging, !topic.isEmpty { throw ValidationError("--topic requires --hanging.") }
     }
 
     func run() throws {
@@ -56,7 +57,7 @@ struct TransactionList: ParsableCommand {
                     ]))
             }
         } else if found.isEmpty {
-            complain("there are no transactional ids" + (state.isEmpty && pattern == nil ? "" : " like that"))
+            complain(state.isEmpty && pattern == nil ? "no transactional ids found" : "no transactional ids match the filter")
         } else {
             printTable([["transactional id", "state", "producer id", "coordinator"]] + found.map { [$0.id, $0.state, "\($0.producerID)", "\($0.coordinator)"] })
         }
@@ -72,7 +73,7 @@ struct TransactionList: ParsableCommand {
                     ]))
             }
         } else if found.isEmpty {
-            print("no transaction hangs")
+            print("no hanging transactions found")
         } else {
             var rows = [["topic", "partition", "start offset", "producer id", "epoch", "silent for"]]
             rows += found.map {
@@ -83,14 +84,14 @@ struct TransactionList: ParsableCommand {
             // The parser takes a separate value that begins with a dash for an option.
             let topic = place.topic.exact.hasPrefix("-") ? ["--topic=\(place.topic)"] : ["--topic", place.topic]
             let command = ["needletail", "transaction", "abort"] + topic + ["--partition", "\(place.partition)", "--start-offset", "\(offset)"]
-            print(TerminalLine("end one with: ") + TerminalLine(command: command))
+            print(TerminalLine("abort one with: ") + TerminalLine(command: command))
         }
     }
 }
 
 struct TransactionDescribe: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "describe", abstract: "Show who has a transactional id, and what its transaction covers.",
+        commandName: "describe", abstract: "Show a transaction's state, producer and partitions.",
         discussion: """
             Example:
               needletail transaction describe payments-1
@@ -98,7 +99,7 @@ struct TransactionDescribe: ParsableCommand {
 
     @Argument(help: "Transactional ids.") var ids: [String]
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Print JSON, one line for each.") var json = false
+    @Flag(help: "Print one JSON object per line.") var json = false
 
     func run() throws {
         let session = TransactionSession(connection)
@@ -124,7 +125,7 @@ struct TransactionDescribe: ParsableCommand {
                 continue
             }
             print("\(id)  \(found.transactionState)  producer \(found.producerId), epoch \(found.producerEpoch)  timeout \(PartitionLag.text(ofAge: Int64(found.transactionTimeoutMs)))")
-            if let age { print("  begun \(PartitionLag.text(ofAge: age)) ago") }
+            if let age { print("  started \(PartitionLag.text(ofAge: age)) ago") }
             for topic in found.topics { print("  \(topic.topic): \(topic.partitions.map(String.init).joined(separator: ", "))") }
         }
         if failed { throw ExitCode.failure }
@@ -133,10 +134,11 @@ struct TransactionDescribe: ParsableCommand {
 
 struct TransactionAbort: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "abort", abstract: "Abort a transaction, and fence its producer; or end one that hangs in a partition.",
+        commandName: "abort", abstract: "Abort an open or hanging transaction.",
         discussion: """
-            By its transactional id: the producer that has it open can write no more until it begins anew. By partition and start \
-            offset, as 'transaction list --hanging' shows them: where no coordinator would end it.
+            With a transactional id, aborts its open transaction and fences the producer, which must then be \
+            restarted. To abort a hanging transaction, pass the topic, partition and start offset that \
+            'needletail transaction list --hanging' prints.
 
             Examples:
               needletail transaction abort payments-1
@@ -145,14 +147,14 @@ struct TransactionAbort: ParsableCommand {
 
     @Argument(help: "The transactional id.") var id: String?
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: "The topic in which one hangs.") var topic: String?
-    @Option(help: "Its partition.") var partition: Int32?
-    @Option(help: "Where the transaction begins there.") var startOffset: Int64?
+    @Option(help: "Topic of the hanging transaction.") var topic: String?
+    @Option(help: "Partition of the hanging transaction.") var partition: Int32?
+    @Option(help: "First offset of the hanging transaction.") var startOffset: Int64?
 
     func validate() throws {
         let place = [topic != nil, partition != nil, startOffset != nil]
         guard id == nil ? place.allSatisfy(\.self) : !place.contains(true) else {
-            throw ValidationError("give a transactional id, or --topic, --partition and --start-offset")
+            throw ValidationError("Specify either a transactional id, or --topic, --partition and --start-offset.")
         }
     }
 
@@ -160,7 +162,7 @@ struct TransactionAbort: ParsableCommand {
         let session = TransactionSession(connection)
         if let id {
             try session.abort(id)
-            print("aborted what \(id) had open, and fenced its producer")
+            print("aborted the open transaction of \(id) and fenced its producer")
         } else {
             let place = TopicPartition(topic: topic!, partition: partition!)
             try session.abort(at: place, startOffset: startOffset!)

@@ -4,7 +4,7 @@ import Vocabulary
 
 func transactionProblem(_ id: String, _ code: ErrorCode) -> String {
     switch code {
-    case .transactionalIdNotFound: "there is no transactional id \(id); 'needletail transaction list' shows those that there are"
+    case .transactionalIdNotFound: "transactional id \(id) does not exist; run 'needletail transaction list' to list the ids"
     default: "transactional id \(id): \(ClientError.broker(code, nil))"
     }
 }
@@ -36,9 +36,9 @@ final class TransactionSession: CoordinatorSession {
         (request.stateFilters, request.producerIdFilters, request.transactionalIdPattern) = (states, producers, pattern)
         var found: [Listed] = []
         for (broker, response) in try askEach(request, versionMin: pattern == nil ? 0 : 2, error: { .of($0.errorCode) }) {
-            if let unknown = response.unknownStateFilters.first { throw Failure.failed("there is no state \(unknown)") }
+            if let unknown = response.unknownStateFilters.first { throw Failure.failed("unknown state \(unknown); use one of \(names.joined(separator: ", "))") }
             if response.errorCode == ErrorCode.policyViolation.rawValue {
-                throw Failure.failed("broker \(broker) has more ids than one answer holds; --pattern and --state ask for some of them")
+                throw Failure.failed("broker \(broker) has too many transactional ids for one response; filter them with --pattern or --state")
             }
             if response.errorCode != 0 { throw Failure.failed("broker \(broker): \(ClientError.broker(.of(response.errorCode), nil))") }
             found += response.transactionStates.map {
@@ -52,7 +52,7 @@ final class TransactionSession: CoordinatorSession {
         var request = DescribeTransactionsRequest()
         request.transactionalIds = [id]
         let response = try ask(request, about: id) { .of($0.transactionStates.first?.errorCode ?? 0) }
-        guard let found = response.transactionStates.first else { throw Failure.failed("the broker did not say anything about \(id)") }
+        guard let found = response.transactionStates.first else { throw Failure.failed("the broker's response does not include \(id)") }
         return found
     }
 
@@ -61,7 +61,7 @@ final class TransactionSession: CoordinatorSession {
         let known = try describe(id)
         if known.errorCode != 0 { throw Failure.failed(transactionProblem(id, .of(known.errorCode))) }
         guard known.transactionState == "Ongoing" || known.transactionState.hasPrefix("Prepare") else {
-            throw Failure.failed("\(id) has no transaction open; its producer is left alone")
+            throw Failure.failed("\(id) has no open transaction; its producer was not fenced")
         }
         var request = InitProducerIdRequest()
         (request.transactionalId, request.transactionTimeoutMs) = (id, known.transactionTimeoutMs)
@@ -119,7 +119,7 @@ final class TransactionSession: CoordinatorSession {
     /// Has the partition's leader end it, which no coordinator will.
     func abort(at place: TopicPartition, startOffset: Int64) throws {
         let view = try asking { try session.refresh(topics: [place.topic]) }
-        guard let leader = view[place]?.leader, leader != .none else { throw Failure.failed("\(place) does not exist, or has no leader now") }
+        guard let leader = view[place]?.leader, leader != .none else { throw Failure.failed("\(place) does not exist or has no leader") }
         guard let producer = try open(in: [place], of: leader).first(where: { $0.1.currentTxnStartOffset == startOffset })?.1 else {
             throw Failure.failed("\(place) has no open transaction that begins at offset \(startOffset)")
         }

@@ -6,7 +6,7 @@ struct ZnodeCommand: ParsableCommand {
         commandName: "znode",
         abstract: "List, read, write, create, delete and watch znodes.",
         discussion: """
-            Works with needletail's own coordination service and with any other that speaks ZooKeeper's protocol.
+            Works with Needletail and with any other ZooKeeper-compatible service.
 
             Examples:
               needletail znode create /app/config 'retries=3' --parents

@@ -4,10 +4,10 @@ import ZooKeeper
 
 struct ZnodeCreate: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "create", abstract: "Create a node and print its path.",
+        commandName: "create", abstract: "Create a znode and print its path.",
         discussion: """
-            An ephemeral node lives as long as its session: the command then runs until it is interrupted, and the node \
-            is gone with it.
+            With --ephemeral, the command keeps its session open until it is interrupted. The znode is \
+            deleted when the session ends.
 
             Examples:
               needletail znode create /app/config 'retries=3' --parents
@@ -17,34 +17,34 @@ struct ZnodeCreate: ParsableCommand {
               needletail znode create /app/secret x --acl digest:ann:HASH:cdrwa --acl world:anyone:r
             """)
 
-    @Argument(help: "The node.") var path: String
+    @Argument(help: "The znode path.") var path: String
     @OptionGroup var data: ZnodeData
     @OptionGroup var options: ZnodeOptions
-    @Flag(help: "It goes when this command is interrupted.") var ephemeral = false
-    @Flag(help: "The server puts a number of ten digits behind the name.") var sequential = false
-    @Flag(help: "The server deletes it when its last child is gone.") var container = false
+    @Flag(help: "Create an ephemeral znode, and keep it until interrupted.") var ephemeral = false
+    @Flag(help: "Append a ten-digit sequence number to the name.") var sequential = false
+    @Flag(help: "Create a container, which is deleted after its last child.") var container = false
     @Option(
         help: ArgumentHelp(
-            "The server deletes it when it was not changed for so long and has no children.", valueName: "ms")
+            "Delete the znode once it has no children and is unmodified for this long.", valueName: "ms")
     )
     var ttlMs: Int64?
     @Option(
         help: ArgumentHelp(
-            "Who may do what (letters of cdrwa); may be repeated; anyone everything by default.",
+            "An ACL entry with permissions from cdrwa. May be repeated. (default: world:anyone:cdrwa)",
             valueName: "scheme:id:perms"))
     var acl: [ZnodeACLArgument] = []
-    @Flag(help: "Create the nodes above it too, where they are missing.") var parents = false
-    @Flag(help: "A node that is there already is no error; it stays as it is.") var ifNotExists = false
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Flag(help: "Create missing parent znodes.") var parents = false
+    @Flag(help: "Succeed without changes if the znode already exists.") var ifNotExists = false
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws {
         // The name of a sequential node may be its number alone.
         try ZnodeText.check(sequential && path.exact.hasSuffix("/") ? path + "0" : path)
         if container, ephemeral || sequential || ttlMs != nil {
-            throw ValidationError("--container goes with neither --ephemeral, --sequential nor --ttl-ms.")
+            throw ValidationError("--container cannot be used with --ephemeral, --sequential or --ttl-ms.")
         }
         if ephemeral, ttlMs != nil {
-            throw ValidationError("--ephemeral and --ttl-ms do not go together.")
+            throw ValidationError("--ephemeral and --ttl-ms cannot be used together.")
         }
         if let ttlMs, ttlMs < 1 { throw ValidationError("--ttl-ms must be at least 1.") }
     }
@@ -58,12 +58,12 @@ struct ZnodeCreate: ParsableCommand {
         switch reply {
         case .created(let created, let stat): report(created, stat)
         case .failure(.nodeExists) where ifNotExists:
-            if format == .text { print("\(path) exists already") } else { report(path, nil) }
+            if format == .text { print("\(path) already exists") } else { report(path, nil) }
             return
         default: throw ZnodeText.unexpected(reply, path)
         }
         guard ephemeral else { return }
-        complain("the node lives until this command is interrupted")
+        complain("keeping the ephemeral znode until this command is interrupted")
         session.tellsOfConnection = true
         try session.hold()
     }

@@ -3,7 +3,7 @@ import ZooKeeper
 
 struct ZnodeDelete: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "delete", abstract: "Delete nodes.",
+        commandName: "delete", abstract: "Delete znodes.",
         discussion: """
             Examples:
               needletail znode delete /app/config
@@ -11,24 +11,24 @@ struct ZnodeDelete: ParsableCommand {
               needletail znode delete /app/config --if-version 3
             """)
 
-    @Argument(help: "The nodes.") var paths: [String]
+    @Argument(help: "The znode paths.") var paths: [String]
     @OptionGroup var options: ZnodeOptions
-    @Flag(help: "All below them too.") var recursive = false
+    @Flag(help: "Also delete all descendants.") var recursive = false
     @Option(
         name: [.customLong("if-version"), .customLong("version")],
-        help: ArgumentHelp("Only when the node has this version.", valueName: "version"))
+        help: ArgumentHelp("Fail unless the znode has this version. -1 matches any.", valueName: "version"))
     var ifVersion: Int32 = -1
-    @Flag(help: "A node that is not there is no error.") var ifExists = false
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Flag(help: "Succeed if a znode does not exist.") var ifExists = false
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws {
-        if paths.isEmpty { throw ValidationError("Name at least one node.") }
+        if paths.isEmpty { throw ValidationError("Specify at least one znode.") }
         for path in paths {
             try ZnodeText.check(path)
             if path == "/" { throw ValidationError("The root cannot be deleted.") }
         }
         if recursive, ifVersion != -1 {
-            throw ValidationError("--recursive and --if-version do not go together.")
+            throw ValidationError("--recursive and --if-version cannot be used together.")
         }
     }
 
@@ -43,7 +43,7 @@ struct ZnodeDelete: ParsableCommand {
                 report(path, deleted)
             } else {
                 failed = true
-                let advice = code == .notEmpty && !recursive ? "; --recursive deletes them too" : ""
+                let advice = code == .notEmpty && !recursive ? "; pass --recursive to delete them too" : ""
                 complain("error: \(path): \(ZnodeText.explain(code))\(advice)")
             }
         }

@@ -3,10 +3,10 @@ import ZooKeeper
 
 struct ZnodeGet: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "get", abstract: "Print what a node holds.",
+        commandName: "get", abstract: "Print a znode's data.",
         discussion: """
-            A line end is added behind the data, unless --raw is given. In JSON, data that is no text comes as \
-            dataBase64. On a terminal, control characters other than newline and tab are escaped, except with --raw.
+            Appends a newline and, on a terminal, escapes control characters other than newline and tab. \
+            --raw does neither. In JSON, data that is not UTF-8 appears as dataBase64.
 
             Examples:
               needletail znode get /app/config
@@ -14,16 +14,16 @@ struct ZnodeGet: ParsableCommand {
               needletail znode get /app/blob --raw > blob
             """)
 
-    @Argument(help: "The node.") var path: String
+    @Argument(help: "The znode path.") var path: String
     @OptionGroup var options: ZnodeOptions
-    @Flag(help: "Versions, times and sizes too.") var stat = false
-    @Flag(help: "The bytes and nothing else.") var raw = false
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Flag(help: "Also print the znode's stat: zxids, times, versions and sizes.") var stat = false
+    @Flag(help: "Print the exact bytes without a trailing newline.") var raw = false
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws {
         try ZnodeText.check(path)
         if raw, stat || format == .json {
-            throw ValidationError("--raw goes with neither --stat nor --format json.")
+            throw ValidationError("--raw cannot be used with --stat or --format json.")
         }
     }
 

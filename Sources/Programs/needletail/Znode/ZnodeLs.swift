@@ -4,16 +4,16 @@ import ZooKeeper
 
 struct ZnodeLs: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "ls", abstract: "List a node's children, one name a line.",
+        commandName: "ls", abstract: "List a znode's children, one per line.",
         discussion: """
             Examples:
               needletail znode ls /
               needletail znode ls /brokers/ids --format json
             """)
 
-    @Argument(help: "The node.") var path = "/"
+    @Argument(help: "The znode path.") var path = "/"
     @OptionGroup var options: ZnodeOptions
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws { try ZnodeText.check(path) }
 

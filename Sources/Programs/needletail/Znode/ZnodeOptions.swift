@@ -9,26 +9,26 @@ struct ZnodeOptions: ParsableArguments {
     @Option(
         name: [.customShort("z"), .long],
         help: ArgumentHelp(
-            "Servers, comma-separated; a path behind them stands for the root.", valueName: "host:port"))
+            "Comma-separated servers, optionally followed by a chroot path.", valueName: "host:port"))
     var zookeeper = "127.0.0.1:2181"
 
-    @Option(help: ArgumentHelp("How long the session may be unheard before it expires.", valueName: "ms"))
+    @Option(help: ArgumentHelp("Session timeout.", valueName: "ms"))
     var sessionTimeout: Int32 = 10_000
 
-    @Option(help: ArgumentHelp("How long one request may take.", valueName: "ms"))
+    @Option(help: ArgumentHelp("Timeout for each request.", valueName: "ms"))
     var requestTimeout: Int64 = 30_000
 
     @Option(
         help: ArgumentHelp(
-            "An identity, as digest:user:password; may be repeated.", valueName: "scheme:credentials"))
+            "Credentials, such as digest:user:password. May be repeated.", valueName: "scheme:credentials"))
     var auth: [ZnodeIdentity] = []
 
-    @Flag(help: "A server without a quorum will do; it may be behind, and only answers reads.")
+    @Flag(help: "Accept a read-only server that has no quorum. Reads may be stale.")
     var allowReadOnly = false
 
     func validate() throws {
         if ZooKeeperAddress(zookeeper) == nil {
-            throw ValidationError("'\(zookeeper)' is not host:port, or several of them, and perhaps a path.")
+            throw ValidationError("'\(zookeeper)' is not host:port[,host:port...][/chroot].")
         }
         if sessionTimeout < 1 || requestTimeout < 1 {
             throw ValidationError("--session-timeout and --request-timeout must be at least 1.")
@@ -86,12 +86,12 @@ struct ZnodeACLArgument: ExpressibleByArgument {
 
 /// What a node is to hold: an argument, or a file.
 struct ZnodeData: ParsableArguments {
-    @Argument(help: "The data; none by default.") var data: String?
-    @Option(help: ArgumentHelp("Take the data from a file; - is standard input.", valueName: "path"))
+    @Argument(help: "The znode's data. (default: empty)") var data: String?
+    @Option(help: ArgumentHelp("Read the data from a file, or - for standard input.", valueName: "path"))
     var file: String?
 
     func validate() throws {
-        if data != nil, file != nil { throw ValidationError("Give data or --file, not both.") }
+        if data != nil, file != nil { throw ValidationError("Specify either data or --file, not both.") }
     }
 
     func bytes() throws -> [UInt8] {

@@ -41,7 +41,7 @@ final class ZnodeSession {
                 let reply = replies.removeValue(forKey: token)!
                 if reply == .failure(.connectionLoss) {
                     if requests[index].isRead { continue }
-                    throw Failure.unavailable("the connection broke; whether it was done is not known")
+                    throw Failure.unavailable("connection lost; check whether the write was applied before retrying")
                 }
                 answers[index] = reply
             }
@@ -91,19 +91,19 @@ final class ZnodeSession {
         }
         if now() >= limit {
             throw Failure.unavailable(
-                "no answer from \(options.zookeeper) within \(options.requestTimeout) ms")
+                "no response from \(options.zookeeper) within \(options.requestTimeout) ms")
         }
     }
 
     private func changed(_ state: ZooKeeperClient.State) throws {
         switch state {
         case .connected:
-            if wasConnected, tellsOfConnection { complain("connected again") }
+            if wasConnected, tellsOfConnection { complain("reconnected") }
             wasConnected = true
-        case .connecting: if tellsOfConnection { complain("connection lost; trying again") }
-        case .ended(.authFailed): throw Failure.failed("the service does not accept --auth")
+        case .connecting: if tellsOfConnection { complain("connection lost; reconnecting") }
+        case .ended(.authFailed): throw Failure.failed("authentication failed; check --auth")
         case .ended(.ok): break
-        case .ended(let code): throw Failure.unavailable("the session is over: \(code)")
+        case .ended(let code): throw Failure.unavailable("the session ended: \(code)")
         }
     }
 }

@@ -3,7 +3,7 @@ import ZooKeeper
 
 struct ZnodeSet: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "set", abstract: "Change what a node holds.",
+        commandName: "set", abstract: "Replace a znode's data.",
         discussion: """
             Examples:
               needletail znode set /app/config 'retries=5'
@@ -11,14 +11,14 @@ struct ZnodeSet: ParsableCommand {
               needletail znode set /app/blob --file blob
             """)
 
-    @Argument(help: "The node.") var path: String
+    @Argument(help: "The znode path.") var path: String
     @OptionGroup var data: ZnodeData
     @OptionGroup var options: ZnodeOptions
     @Option(
         name: [.customLong("if-version"), .customLong("version")],
-        help: ArgumentHelp("Only when the node has this version.", valueName: "version"))
+        help: ArgumentHelp("Fail unless the znode has this version. -1 matches any.", valueName: "version"))
     var ifVersion: Int32 = -1
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws { try ZnodeText.check(path) }
 

@@ -17,26 +17,26 @@ enum ZnodeText {
     /// A reply of another kind than the request can have.
     static func unexpected(_ reply: ZooKeeperReply, _ path: String) -> ExitCode {
         if case .failure(let code) = reply { return failure(code, path) }
-        return Failure.failed("\(path): the server's answer is of another kind than the question")
+        return Failure.failed("\(path): the server's response type does not match the request")
     }
 
     private static let words: [ResultCode: String] = [
-        .noNode: "there is no such node", .nodeExists: "there is such a node already",
-        .badVersion: "the node has another version", .notEmpty: "the node has children",
-        .noAuth: "not allowed with these identities; see --auth",
-        .noChildrenForEphemerals: "an ephemeral node cannot have children",
-        .badArguments: "not a path, or not possible for this node", .invalidACL: "not a valid ACL",
-        .notReadOnly: "the server has no quorum and takes no writes",
-        .unimplemented: "the server cannot do that", .quotaExceeded: "a quota does not allow it",
+        .noNode: "the znode or its parent does not exist", .nodeExists: "the znode already exists",
+        .badVersion: "the znode's version does not match", .notEmpty: "the znode has children",
+        .noAuth: "permission denied; pass credentials with --auth",
+        .noChildrenForEphemerals: "an ephemeral znode cannot have children",
+        .badArguments: "invalid path, or invalid operation for this znode", .invalidACL: "not a valid ACL",
+        .notReadOnly: "the server has no quorum and is read-only",
+        .unimplemented: "the server does not support this operation", .quotaExceeded: "quota exceeded",
         .sessionExpired: "the session has expired",
-        .marshallingError: "the server could not read the request",
+        .marshallingError: "the server could not decode the request",
     ]
 
     /// A path that can be a node's.
     static func check(_ path: String) throws {
         let names = path.exact.split(separator: "/", omittingEmptySubsequences: false).dropFirst()
         guard path.exact.hasPrefix("/"), path == "/" || !names.contains(where: \.isEmpty) else {
-            throw ValidationError("'\(path)' is not a path; one begins with / and does not end with it.")
+            throw ValidationError("'\(path)' is not a valid path. It must start with /, and must not contain // or end with /.")
         }
     }
 

@@ -4,19 +4,20 @@ import ZooKeeper
 
 struct ZnodeTree: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "tree", abstract: "Show a node and all below it.",
+        commandName: "tree", abstract: "Show a znode and its descendants.",
         discussion: """
-            With --format json one line for each node. Nodes that go while the tree is read are left out.
+            With --format json, prints one object per znode. Znodes that are deleted during the traversal \
+            are omitted.
 
             Examples:
               needletail znode tree /
               needletail znode tree /brokers --depth 2 --format json
             """)
 
-    @Argument(help: "The node.") var path = "/"
+    @Argument(help: "The znode path.") var path = "/"
     @OptionGroup var options: ZnodeOptions
-    @Option(help: "How many levels below it.") var depth: Int?
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Option(help: "Maximum number of levels to descend.") var depth: Int?
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     private struct Node {
         var children: [String] = []
@@ -74,7 +75,7 @@ struct ZnodeTree: ParsableCommand {
             if stat.dataLength > 0 { notes.append(count(Int(stat.dataLength), "byte")) }
             if stat.ephemeralOwner != 0 { notes.append("ephemeral") }
         } else {
-            notes.append("not allowed to read")
+            notes.append("permission denied")
         }
         let note = notes.isEmpty ? "" : "  (\(notes.joined(separator: ", ")))"
         return String(repeating: "  ", count: level) + name + note

@@ -3,22 +3,22 @@ import ZooKeeper
 
 struct ZnodeWatch: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "watch", abstract: "Print what happens to a node until interrupted.",
+        commandName: "watch", abstract: "Print a znode's watch events until interrupted.",
         discussion: """
-            One line for each change: NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged, and the path. With \
-            --recursive also for all nodes below, whose comings and goings then stand for NodeChildrenChanged. What changes \
-            while the connection is lost is told once it is back, as far as it can still be seen.
+            Prints each event's type (NodeCreated, NodeDeleted, NodeDataChanged or NodeChildrenChanged) and \
+            path. With --recursive, descendants report their own events instead of NodeChildrenChanged. The \
+            watch is restored after a reconnection, but changes made while disconnected may be missed.
 
             Examples:
               needletail znode watch /app/config
               needletail znode watch / --recursive --format json
             """)
 
-    @Argument(help: "The node; it need not exist yet.") var path: String
+    @Argument(help: "The znode path. It need not exist yet.") var path: String
     @OptionGroup var options: ZnodeOptions
-    @Flag(help: "All below it too.") var recursive = false
-    @Option(help: ArgumentHelp("Stop after so many events.", valueName: "n")) var count: Int?
-    @Option(help: "text or json.") var format = ZnodeFormat.text
+    @Flag(help: "Also watch all descendants.") var recursive = false
+    @Option(help: ArgumentHelp("Stop after this many events.", valueName: "n")) var count: Int?
+    @Option(help: "Output format.") var format = ZnodeFormat.text
 
     func validate() throws {
         try ZnodeText.check(path)
