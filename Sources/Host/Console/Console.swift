@@ -89,7 +89,7 @@ enum Console {
                 wish = .transferLeadership(to: nil)
             } else {
                 guard request.query.hasPrefix("to="), let id = Int32(request.query.dropFirst(3)) else {
-                    return answer(.text(400, "Say to which broker: ?to=ID, or nothing for any."))
+                    return answer(.text(400, "Invalid query. Use ?to=NODE_ID, or omit it to let the leader choose a voter."))
                 }
                 wish = .transferLeadership(to: BrokerID(id))
             }

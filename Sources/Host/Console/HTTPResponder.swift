@@ -81,7 +81,7 @@ final class HTTPResponder: ChannelInboundHandler {
     private func answer(_ context: ChannelHandlerContext, _ request: HTTPRequestHead) {
         let isPost = request.method == .POST
         guard isPost || request.method == .GET || request.method == .HEAD else {
-            return write(context, request, .text(405, "Only GET, HEAD and POST are served here."))
+            return write(context, request, .text(405, "Method not allowed. Use GET, HEAD or POST."))
         }
         guard !isPost || request.headers.contains(name: "x-needletail-admin") else {
             return write(context, request, .text(403, "A POST needs the header x-needletail-admin."))
@@ -95,7 +95,7 @@ final class HTTPResponder: ChannelInboundHandler {
             loop.execute {
                 let (handler, context) = bound.value
                 guard context.channel.isActive else { return }
-                handler.write(context, request, answer ?? .text(404, "Nothing is here. Try /metrics, /health or /ready."))
+                handler.write(context, request, answer ?? .text(404, "Not found. Try GET /metrics, /health or /ready."))
             }
         }
     }

@@ -48,7 +48,7 @@ package final class HTTPServer: Sendable {
         do {
             _ = try bootstrap.withBoundSocket(listener.descriptor).wait()
         } catch {
-            fatalError("HTTP: \(error)")  // The system gives no epoll, or no memory.
+            fatalError("Cannot start the HTTP server: \(error)")  // The system gives no epoll, or no memory.
         }
     }
 

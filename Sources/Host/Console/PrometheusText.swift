@@ -16,67 +16,67 @@ package enum PrometheusText {
         }
 
         counter(
-            &text, "broker_produce_bytes_total", "Record batch bytes taken from producers.",
+            &text, "broker_produce_bytes_total", "Record batch bytes accepted from producers.",
             sum(\.produceBytes))
-        counter(&text, "broker_produce_records_total", "Records taken from producers.", sum(\.produceRecords))
+        counter(&text, "broker_produce_records_total", "Records accepted from producers.", sum(\.produceRecords))
         counter(
-            &text, "broker_fetch_bytes_total", "Record batch bytes handed to consumers.", sum(\.fetchBytes))
+            &text, "broker_fetch_bytes_total", "Record batch bytes sent to consumers and followers.", sum(\.fetchBytes))
         counter(
-            &text, "broker_produce_errors_total", "Partitions of Produce requests refused.",
+            &text, "broker_produce_errors_total", "Partition errors in Produce responses.",
             sum(\.produceErrors))
         counter(
-            &text, "broker_fetch_errors_total", "Partitions of Fetch requests refused.", sum(\.fetchErrors))
+            &text, "broker_fetch_errors_total", "Partition and request errors in Fetch responses.", sum(\.fetchErrors))
         counter(&text, "broker_connections_opened_total", "Connections accepted.", sum(\.connectionsOpened))
-        counter(&text, "broker_connections_closed_total", "Connections ended.", sum(\.connectionsClosed))
+        counter(&text, "broker_connections_closed_total", "Connections closed.", sum(\.connectionsClosed))
         counter(
-            &text, "broker_connections_refused_total", "Connections closed for a broken frame.",
+            &text, "broker_connections_refused_total", "Connections closed for an invalid request or an exceeded limit.",
             sum(\.connectionsRefused))
         counter(
-            &text, "broker_forwarded_requests_total", "Requests passed on to the leaders of their partitions.",
+            &text, "broker_forwarded_requests_total", "Requests forwarded to partition leaders.",
             sum(\.forwardedRequests))
         counter(
-            &text, "broker_forwarding_errors_total", "Of those, requests that the leader did not answer.",
+            &text, "broker_forwarding_errors_total", "Forwarded requests that got no response.",
             sum(\.forwardingErrors))
-        gauge(&text, "broker_connections", "Connections now.", Double(process.connections))
+        gauge(&text, "broker_connections", "Open connections.", Double(process.connections))
         gauge(
-            &text, "broker_request_memory_bytes", "Bytes of requests in memory, as queued.max.request.bytes bounds them.",
+            &text, "broker_request_memory_bytes", "Memory held by requests; limited by queued.max.request.bytes.",
             Double(process.requestBytes))
         requests(&text, loops.map(\.counters))
 
         let control = metrics.control
-        gauge(&text, "broker_topics", "Topics.", Double(control.topics))
-        gauge(&text, "broker_partitions", "Partitions with a replica here.", Double(control.partitions))
+        gauge(&text, "broker_topics", "Topics known to this broker.", Double(control.topics))
+        gauge(&text, "broker_partitions", "Partitions with a replica on this broker.", Double(control.partitions))
         gauge(
-            &text, "broker_offline_partitions", "Partitions whose log directory failed.",
+            &text, "broker_offline_partitions", "Replicas on this broker that are offline.",
             Double(control.offlinePartitions))
         counter(
-            &text, "broker_damaged_batches_mended_total", "Damaged batches that were put back from other replicas.", UInt64(control.batchesMended))
+            &text, "broker_damaged_batches_mended_total", "Corrupt batches repaired from another replica.", UInt64(control.batchesMended))
         counter(
-            &text, "broker_damaged_batches_lost_total", "Damaged batches that no other replica had.", UInt64(control.batchesLost))
+            &text, "broker_damaged_batches_lost_total", "Corrupt batches that no other replica could supply.", UInt64(control.batchesLost))
         let health = control.health
-        gauge(&text, "cluster_partitions_without_leader", "Partitions of the cluster that nobody leads.", Double(health.leaderless))
+        gauge(&text, "cluster_partitions_without_leader", "Offline partitions: those without a leader.", Double(health.leaderless))
         gauge(
-            &text, "cluster_partitions_under_replicated", "Partitions of the cluster with replicas that are not in sync.",
+            &text, "cluster_partitions_under_replicated", "Partitions with a replica outside the ISR, including one being added.",
             Double(health.underReplicated))
         gauge(
-            &text, "cluster_partitions_under_min_isr", "Partitions with fewer replicas in sync than min.insync.replicas.",
+            &text, "cluster_partitions_under_min_isr", "Under-replicated partitions whose ISR is below min.insync.replicas.",
             Double(health.underMinISR))
-        gauge(&text, "cluster_partitions_moving", "Partitions on their way to other brokers.", Double(health.moving))
+        gauge(&text, "cluster_partitions_moving", "Partitions being reassigned.", Double(health.moving))
         let changes = control.changes
-        counter(&text, "cluster_leader_elections_total", "Partitions that got another leader since this broker started.", UInt64(changes.elections))
+        counter(&text, "cluster_leader_elections_total", "Partition leader elections seen since this broker started.", UInt64(changes.elections))
         counter(
-            &text, "cluster_unclean_leader_elections_total", "Of those, leaders that may lack acknowledged records.", UInt64(changes.uncleanElections))
-        counter(&text, "cluster_isr_shrinks_total", "Times that a partition had fewer replicas in sync than before.", UInt64(changes.isrShrinks))
-        counter(&text, "cluster_isr_expands_total", "Times that it had more.", UInt64(changes.isrExpands))
+            &text, "cluster_unclean_leader_elections_total", "Elections of a leader that may lack acknowledged records.", UInt64(changes.uncleanElections))
+        counter(&text, "cluster_isr_shrinks_total", "ISR shrinks seen since this broker started.", UInt64(changes.isrShrinks))
+        counter(&text, "cluster_isr_expands_total", "ISR expansions seen since this broker started.", UInt64(changes.isrExpands))
         gauge(
-            &text, "broker_replica_lag_records_max", "The most records that a follower lacks of a partition led here.", Double(control.replicaLagMax))
-        gauge(&text, "cluster_brokers_active", "Brokers that may lead.", Double(health.activeBrokers))
-        gauge(&text, "cluster_brokers_fenced", "Brokers that are known, and not there.", Double(health.fencedBrokers))
-        gauge(&text, "broker_is_controller", "Whether this broker is the controller: one of the cluster is.", health.isController ? 1 : 0)
+            &text, "broker_replica_lag_records_max", "Largest follower lag among the partitions that this broker leads.", Double(control.replicaLagMax))
+        gauge(&text, "cluster_brokers_active", "Brokers that are eligible to lead partitions.", Double(health.activeBrokers))
+        gauge(&text, "cluster_brokers_fenced", "Registered brokers that are fenced or shutting down.", Double(health.fencedBrokers))
+        gauge(&text, "broker_is_controller", "1 if this broker is the active controller.", health.isController ? 1 : 0)
         gauge(
-            &text, "cluster_has_controller", "Whether this broker knows of a controller: 0 for more than a moment means that the quorum has no majority.",
+            &text, "cluster_has_controller", "1 if this broker knows an active controller; 0 without a quorum.",
             health.hasController ? 1 : 0)
-        counter(&text, "broker_copied_bytes_total", "Record batch bytes copied from partitions' leaders.", sum(\.copiedBytes))
+        counter(&text, "broker_copied_bytes_total", "Record batch bytes replicated from partition leaders.", sum(\.copiedBytes))
         counter(
             &text, "broker_committed_records_truncated_total",
             "Committed records that replicas on this broker truncated. After an unclean election, all truncated records count.",
@@ -93,41 +93,41 @@ package enum PrometheusText {
         gauge(
             &text, "cluster_metadata_version", "The finalized metadata.version; 0 until this broker has loaded the metadata.",
             Double(process.metadataVersion))
-        gauge(&text, "broker_ready", "Whether /ready returns 200.", process.isReady ? 1 : 0)
-        gauge(&text, "broker_log_bytes", "Bytes of all logs.", Double(control.logBytes))
-        gauge(&text, "broker_log_segments", "Segments of all logs.", Double(control.segments))
+        gauge(&text, "broker_ready", "1 if /ready returns 200.", process.isReady ? 1 : 0)
+        gauge(&text, "broker_log_bytes", "Size of the partition logs on this broker.", Double(control.logBytes))
+        gauge(&text, "broker_log_segments", "Segments in the partition logs on this broker.", Double(control.segments))
         gauge(
-            &text, "broker_metadata_offset", "The metadata log's committed end.",
+            &text, "broker_metadata_offset", "Metadata log offset that this broker has applied.",
             Double(control.metadataOffset))
         counter(
-            &text, "broker_log_visits_total", "Logs visited by retention, checkpoints and flushes; idle ones are not.",
+            &text, "broker_log_visits_total", "Logs checked for retention, checkpoints or flushes. Idle logs are skipped.",
             control.logVisits)
 
         let coordinators = metrics.coordinators
         gauge(&text, "broker_groups", "Consumer groups that this broker coordinates.", Double(coordinators.groups))
         gauge(
-            &text, "broker_group_offsets_bytes", "What their offsets take in memory, as offsets.memory.max.bytes bounds it.",
+            &text, "broker_group_offsets_bytes", "Memory held by committed offsets; limited by offsets.memory.max.bytes.",
             Double(coordinators.offsetBytes))
         gauge(&text, "broker_transactional_ids", "Transactional ids that this broker coordinates.", Double(coordinators.transactionalIDs))
-        gauge(&text, "broker_transactions_open", "Of those, with an open transaction.", Double(coordinators.openTransactions))
-        counter(&text, "broker_transactions_committed_total", "Transactions that this broker had committed.", sum(\.transactionsCommitted))
-        counter(&text, "broker_transactions_aborted_total", "Transactions that this broker had aborted.", sum(\.transactionsAborted))
+        gauge(&text, "broker_transactions_open", "Open transactions that this broker coordinates.", Double(coordinators.openTransactions))
+        counter(&text, "broker_transactions_committed_total", "Transactions committed by this coordinator.", sum(\.transactionsCommitted))
+        counter(&text, "broker_transactions_aborted_total", "Transactions aborted by this coordinator.", sum(\.transactionsAborted))
         gauge(
             &text, "broker_open_transaction_seconds_max",
-            "For how long an open transaction has held back readers of committed records, of the partitions led here.",
+            "Longest time that a currently open transaction has blocked a partition led by this broker.",
             Double(control.longestTransactionMs) / 1000)
 
         partitionNumbers(&text, partitions)
         groupLags(&text, metrics.groupLags, now: process.now)
 
         let sync = metrics.sync
-        counter(&text, "broker_syncs_total", "Sync calls made.", sync.rounds)
-        counter(&text, "broker_sync_targets_total", "Files and directories made durable.", sync.targets)
-        counter(&text, "broker_sync_failures_total", "Sync calls that failed.", sync.failures)
-        head(&text, "broker_sync_seconds_total", "counter", "Time spent in sync calls, of all threads.")
+        counter(&text, "broker_syncs_total", "Sync operations of the fsync threads. Excludes journal writes through io_uring.", sync.rounds)
+        counter(&text, "broker_sync_targets_total", "Files and directories fsynced.", sync.targets)
+        counter(&text, "broker_sync_failures_total", "Sync operations that failed.", sync.failures)
+        head(&text, "broker_sync_seconds_total", "counter", "Time spent in sync operations, summed over threads.")
         text += "broker_sync_seconds_total \(seconds(sync.nanoseconds))\n"
 
-        head(&text, "broker_log_dir_online", "gauge", "Whether a log directory is in use: 1, or 0 once it failed.")
+        head(&text, "broker_log_dir_online", "gauge", "1 if the log directory is online, 0 if it has failed.")
         for disk in process.disks {
             text += "broker_log_dir_online\(labels(["dir": disk.name])) \(disk.isOnline ? 1 : 0)\n"
         }
@@ -137,11 +137,11 @@ package enum PrometheusText {
         }
         gauge(&text, "process_resident_memory_bytes", "Resident memory.", Double(process.residentBytes))
         gauge(&text, "process_open_fds", "Open file descriptors.", Double(process.openDescriptors))
-        gauge(&text, "process_max_fds", "How many may be open.", Double(process.openDescriptorsMax))
+        gauge(&text, "process_max_fds", "Limit on open file descriptors.", Double(process.openDescriptorsMax))
         head(&text, "process_cpu_seconds_total", "counter", "CPU time, user and system.")
         text += "process_cpu_seconds_total \(seconds(process.cpuNanoseconds))\n"
         gauge(
-            &text, "process_uptime_seconds", "Time since the start.", Double(process.uptimeNanoseconds) / 1e9)
+            &text, "process_uptime_seconds", "Time since the broker started.", Double(process.uptimeNanoseconds) / 1e9)
         return text
     }
 
@@ -151,16 +151,16 @@ package enum PrometheusText {
             head(&text, name, "gauge", help)
             for (partition, place) in zip(partitions, places) { text += "\(name)\(place) \(value(partition))\n" }
         }
-        all("partition_end_offset", "Behind the last record that consumers may read, of the partitions led here. Its rate is what is written.") { $0.end.value }
-        all("partition_start_offset", "The oldest record that is still there.") { $0.start.value }
-        all("partition_log_bytes", "Bytes of the partition's log.") { $0.logBytes }
+        all("partition_end_offset", "High watermark, reported by the leader.") { $0.end.value }
+        all("partition_start_offset", "Log start offset, reported by the leader.") { $0.start.value }
+        all("partition_log_bytes", "Size of the leader's log.") { $0.logBytes }
     }
 
     private static func groupLags(_ text: inout String, _ lags: [GroupLag], now: Timestamp) {
         func place(_ lag: GroupLag) -> String { labels(["group": lag.group, "topic": lag.topic, "partition": "\(lag.partition)"]) }
-        head(&text, "group_lag_records", "gauge", "Records that a consumer group has not read, of the groups that this broker coordinates.")
+        head(&text, "group_lag_records", "gauge", "High watermark minus the group's committed offset.")
         for lag in lags { text += "group_lag_records\(place(lag)) \(lag.records)\n" }
-        head(&text, "group_lag_seconds", "gauge", "How old the next record is that a consumer group has not read; 0 when it has read all.")
+        head(&text, "group_lag_seconds", "gauge", "Age of the record at the group's committed offset; 0 without lag, or if unknown.")
         for lag in lags {
             let age = lag.nextRecord.map { max(0, now.milliseconds - max(0, $0.milliseconds)) } ?? 0
             text += "group_lag_seconds\(place(lag)) \(Double(age) / 1000)\n"
@@ -195,7 +195,7 @@ package enum PrometheusText {
         }
         head(
             &text, "broker_request_seconds", "histogram",
-            "From a request's arrival until its answer was handed to the socket.")
+            "Time from receiving a request to sending its response, including long polls.")
         text += histograms
     }
 
