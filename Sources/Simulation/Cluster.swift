@@ -260,7 +260,7 @@ package final class Cluster {
             + outOfSync + "; clients: "
             + clients.map { client in
                 let waits = client.oldestRequest.map { ", waits for \($0) of \(client.inFlight)" } ?? ""
-                return "\(client.number) \(client.isConnected ? "connected" : "apart")\(waits)"
+                return "\(client.number) \(client.isConnected ? "connected" : "disconnected")\(waits)"
             }.joined(separator: ", ")
     }
 }

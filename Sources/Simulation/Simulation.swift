@@ -88,14 +88,14 @@ package final class Simulation {
     private func comeToOrder() {
         plan.heal()
         for client in cluster.clients { client.isSteady = true }
-        demand("the cluster converges once nothing goes wrong any more", withinMs: Self.convergenceMs) {
+        demand("the cluster converges after the faults end", withinMs: Self.convergenceMs) {
             cluster.leader != nil && cluster.clients.allSatisfy(\.isConnected)
         }
         let expired = cluster.workload.counters.expired
         // Clients go on for a while, all of them served.
         let since = world.now
         for client in cluster.clients where client.isConnected { client.touch() }
-        demand("every client's write is answered", withinMs: 15_000) {
+        demand("every ZooKeeper client completes a write", withinMs: 15_000) {
             cluster.clients.allSatisfy { $0.lastWriteAt.map { $0 > since } ?? false }
         }
         cluster.compaction?.stopClients()
@@ -103,7 +103,7 @@ package final class Simulation {
         settleGroup()
         settleTransactions()
         if cluster.workload.counters.expired > expired {
-            world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) did")
+            world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) expired")
         }
     }
 
@@ -123,7 +123,7 @@ package final class Simulation {
     private func settleGroup() {
         guard options.workload.kafka.workers > 0 else { return }
         for client in cluster.kafkaClients { client.isSteady = true }
-        demand("a group's partitions all have a reader", withinMs: 60_000) { cluster.kafka.isGroupSettled }
+        demand("every partition of a group has a consumer", withinMs: 60_000) { cluster.kafka.isGroupSettled }
     }
 
     /// Whoever has a line gets on.
@@ -142,7 +142,7 @@ package final class Simulation {
             world.fail("idle followers learn the high watermark", cluster.staleHighWatermarks.joined(separator: "; "))
         }
         for client in [cluster.kafkaClients.first(where: \.isPlain), cluster.kafkaClients.first(where: \.isWorker), cluster.kafkaClients.first(where: \.isTransactor)] { client?.beginAudit() }
-        demand("every broker tells Kafka's clients of everything", withinMs: 30_000) {
+        demand("the final Kafka audit completes on every broker", withinMs: 30_000) {
             cluster.kafkaClients.allSatisfy(\.isAnswered)
         }
     }
@@ -154,9 +154,9 @@ package final class Simulation {
             let client = cluster.clients.first(where: \.isConnected)
         else { return }
         client.clearMortals()
-        demand("all is answered", withinMs: 15_000) { client.isAnswered }
+        demand("every request gets a response", withinMs: 15_000) { client.isAnswered }
         cluster.run(forMs: workload.ttlMs + 2 * workload.sweepMs + 1000)
-        demand("all is answered", withinMs: 15_000) { client.isAnswered }
+        demand("every request gets a response", withinMs: 15_000) { client.isAnswered }
         client.auditMortals()
     }
 
@@ -164,17 +164,17 @@ package final class Simulation {
         for client in cluster.clients { client.isQuiet = true }
         for client in cluster.kafkaClients { client.isQuiet = true }
         // A connection may just be lost; then the client comes back.
-        demand("all is answered", withinMs: 15_000) {
+        demand("every request gets a response", withinMs: 15_000) {
             cluster.clients.allSatisfy(\.isAnswered) && cluster.kafkaClients.allSatisfy(\.isAnswered)
         }
         outliveMortals()
         for client in cluster.clients where client.isConnected {
             client.audit(everything: client.number == 1)
         }
-        demand("reads behind syncs are answered", withinMs: 15_000) {
+        demand("reads after a sync get a response", withinMs: 15_000) {
             cluster.clients.allSatisfy(\.isAnswered)
         }
-        demand("the replicas come to the same state", withinMs: Self.convergenceMs) { cluster.isConverged }
+        demand("the metadata replicas converge", withinMs: Self.convergenceMs) { cluster.isConverged }
         if world.failure == nil { cluster.compareReplicas() }
         if options.workload.kafka.mayRot { cluster.run(forMs: 8000) }  // What has rotted is found and put back.
         cluster.compaction?.checkAllReplicas()

@@ -7,11 +7,11 @@ import Vocabulary
 @main
 struct Simulate: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run whole clusters in virtual time, from one seed each, and check what they promise.",
+        abstract: "Simulate clusters in virtual time, inject faults, and check invariants.",
         discussion: """
-            A seed decides everything: how many brokers there are, what clients ask, what breaks and when. The same seed \
-            gives the same run, to the last byte; its digest says so. A run that breaks a rule prints its seed, its \
-            options and the last hundred happenings, one column per broker.
+            The seed determines the cluster size, the client requests and the faults. The same seed \
+            always gives the same run and the same digest. A run that violates an invariant prints its seed, its \
+            options and the last 100 trace lines, with one column per broker. See docs/simulator.md.
 
             Examples:
               simulate --seed 42 --trace
@@ -23,16 +23,16 @@ struct Simulate: ParsableCommand {
               simulate --from 1 --minutes 480
             """)
 
-    @Option(help: "One seed.") var seed: UInt64?
-    @Option(help: ArgumentHelp("Seeds A to B.", valueName: "A..B")) var seeds: SeedRange?
-    @Option(help: "Seeds from this one on, until --minutes are over.") var from: UInt64?
-    @Option(help: "How long to go on, with --from.") var minutes: Int = 60
-    @Flag(help: "Print every happening as it comes.") var trace = false
+    @Option(help: "Run one seed.") var seed: UInt64?
+    @Option(help: ArgumentHelp("Run seeds A to B, inclusive.", valueName: "A..B")) var seeds: SeedRange?
+    @Option(help: "Run consecutive seeds from this one until --minutes have passed.") var from: UInt64?
+    @Option(help: "Wall-clock time limit for --from.") var minutes: Int = 60
+    @Flag(help: "Print the full trace during the run.") var trace = false
     @Flag(help: "Run each seed twice and compare the digests.") var twice = false
-    @Flag(help: "Print only what fails, and the sum.") var quiet = false
+    @Flag(help: "Print only failures and the summary.") var quiet = false
     @Option(
         help:
-            "Only these faults, by name: \(FaultOptions.names.joined(separator: ", ")); or none."
+            "Inject only these faults, comma-separated: \(FaultOptions.names.joined(separator: ", ")); or none."
     )
     var faults: String?
     @Option(
@@ -53,7 +53,7 @@ struct Simulate: ParsableCommand {
             valueName: "name=value"))
     var settings: [String] = []
 
-    @Flag(help: "Print the names of the planted bugs, and nothing else.") var canaries = false
+    @Flag(help: "List the planted bugs and exit.") var canaries = false
 
     func run() throws {
         if canaries { return print(PlantedBugs.names.joined(separator: "\n")) }
@@ -102,7 +102,7 @@ struct Simulate: ParsableCommand {
             return sequence(first: first) { clock() > deadline ? nil : $0 &+ 1 }
         default: break
         }
-        throw ValidationError("Give one of --seed, --seeds and --from.")
+        throw ValidationError("Specify exactly one of --seed, --seeds and --from.")
     }
 
     private func play(_ seed: UInt64, _ tally: inout Tally) throws {
@@ -112,11 +112,11 @@ struct Simulate: ParsableCommand {
             print("\nseed \(seed) FAILED: \(failure)")
             print("options: \(result.options.description)")
             if !trace { for line in result.trace { print(line) } }
-            print("again: simulate --seed \(seed) --trace" + overrides.map { " " + $0 }.joined())
+            print("replay: simulate --seed \(seed) --trace" + overrides.map { " " + $0 }.joined())
         } else if !quiet {
             print(
-                "seed \(seed) ok, digest \(result.digest), \(result.virtualMs / 1000) s, \(result.happenings) happenings, "
-                    + "\(result.counters.written) writes, \(result.counters.lost) lost, \(result.counters.expired) expired, "
+                "seed \(seed) ok, digest \(result.digest), \(result.virtualMs / 1000) s, \(result.happenings) events, "
+                    + "\(result.counters.written) znode writes, \(result.counters.lost) requests lost, \(result.counters.expired) sessions expired, "
                     + "\(result.kafka.created) topics, \(result.kafka.produced) records, \(result.kafka.transactions) transactions"
             )
         }
@@ -125,7 +125,7 @@ struct Simulate: ParsableCommand {
             if again.digest != result.digest || again.happenings != result.happenings {
                 tally.failed.append(seed)
                 print(
-                    "seed \(seed) FAILED: its second run had digest \(again.digest), the first \(result.digest)"
+                    "seed \(seed) FAILED: not deterministic; the second run had digest \(again.digest), the first \(result.digest)"
                 )
             }
         }
@@ -135,11 +135,11 @@ struct Simulate: ParsableCommand {
     private func once(_ seed: UInt64, traced: Bool) throws -> Simulation.Result {
         var options = SimulationOptions(seed: seed)
         for text in settings {
-            guard let setting = OptionSetting(text) else { throw ValidationError("Unknown option or invalid value in --set \(text).") }
+            guard let setting = OptionSetting(text) else { throw ValidationError("Unknown option or invalid value in --set \(text). See --help for the options.") }
             setting.apply(to: &options)
         }
         if let faults, !options.faults.choose(named: faults) {
-            throw ValidationError("Unknown fault in \(faults). There are: \(FaultOptions.names.joined(separator: ", ")).")
+            throw ValidationError("Unknown fault in \(faults). Choose from: \(FaultOptions.names.joined(separator: ", ")).")
         }
         let simulation = Simulation(seed: seed, options: options, print: traced ? { print($0) } : nil)
         LastWords.current = simulation
@@ -161,7 +161,7 @@ private enum OneOrder {
         setenv(name, "1", 1)
         var arguments = CommandLine.arguments.map { strdup($0) } + [nil]
         execv("/proc/self/exe", &arguments)
-        throw ValidationError("The program cannot start itself anew: \(String(cString: strerror(errno))).")
+        throw ValidationError("Cannot re-execute the simulator: \(String(cString: strerror(errno))). Set \(name)=1 and run it again.")
     }
 }
 
@@ -192,8 +192,8 @@ private struct Tally {
     }
 
     var line: String {
-        "\(runs) seeds, \(failed.count) failed, \(virtualMs / 60_000) simulated minutes, \(happenings) happenings, "
-            + "\(written) writes, \(topics) topics, \(records) records, \(transactions) transactions, \(undecided) histories undecided"
+        "\(runs) seeds, \(failed.count) failed, \(virtualMs / 60_000) simulated minutes, \(happenings) events, "
+            + "\(written) znode writes, \(topics) topics, \(records) records, \(transactions) transactions, \(undecided) linearizability checks inconclusive"
     }
 }
 
@@ -206,7 +206,7 @@ private enum LastWords {
             signal(number) { number in
                 signal(number, SIG_DFL)
                 if let simulation = LastWords.current {
-                    print("\nseed \(simulation.seed) FAILED: a broker stopped itself, see the message above")
+                    print("\nseed \(simulation.seed) FAILED: invariant failure or crash; see the message above")
                     print("options: \(simulation.options.description)")
                     for line in simulation.cluster.world.trace.lines { print(line) }
                     fflush(nil)
@@ -237,7 +237,7 @@ private enum PlantedBugs {
 
     private static func find(_ name: String) throws -> Canary {
         if let bug = Canary.allCases.first(where: { "\($0)" == name }) { return bug }
-        throw ValidationError("There is no planted bug \(name). There are: \(names.joined(separator: ", ")).")
+        throw ValidationError("Unknown planted bug \(name). Choose from: \(names.joined(separator: ", ")).")
     }
     #else
     static var names: [String] { [] }

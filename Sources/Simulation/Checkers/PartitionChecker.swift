@@ -55,7 +55,7 @@ struct PartitionChecker {
             if topology.image.lastOffset > newest?.lastOffset ?? -1 { newest = topology.image }
             replicas += Self.partitions(of: topology).map { (node, $0) }
             if node.committedRecordsTruncated > 0 {
-                world.fail("committed records are not truncated", "broker \(node.number) counts \(node.committedRecordsTruncated)")
+                world.fail("committed records are not truncated", "broker \(node.number) truncated \(node.committedRecordsTruncated)")
             }
         }
         for (node, partition) in replicas { look(at: partition, on: node, world) }
@@ -63,7 +63,7 @@ struct PartitionChecker {
             let end = partition.place?.durable ?? partition.logEnd
             guard let committed = highest[partition.key], end < committed else { continue }
             world.fail(
-                "who is in sync has all that is committed",
+                "in-sync replicas have every committed record",
                 "\(partition.id) ends at \(partition.logEnd) (durably at \(end)) on broker \(node.number), and \(committed) was committed")
         }
         for (key, committed) in highest {
@@ -81,7 +81,7 @@ struct PartitionChecker {
         nodes.flatMap { node in
             (node.topology.map(Self.partitions) ?? []).compactMap { partition -> String? in
                 guard isInSync(partition, on: node), let known = highest[partition.key], partition.highWatermark < known else { return nil }
-                return "\(partition.id) has \(partition.highWatermark) of \(known) on \(partition.isLed ? "leader" : "follower") \(node.number), log end \(partition.logEnd)"
+                return "\(partition.id) has high watermark \(partition.highWatermark) instead of \(known) on \(partition.isLed ? "leader" : "follower") \(node.number), log end \(partition.logEnd)"
             }
         }
     }
@@ -115,7 +115,7 @@ struct PartitionChecker {
             for partition in Self.partitions(of: topology) where partition.isLed {
                 guard let known = highest[partition.key], partition.highWatermark < known else { continue }
                 world.fail(
-                    "what is committed stays so",
+                    "the leader's high watermark never decreases",
                     "\(partition.id) is committed up to \(partition.highWatermark) on its leader \(node.number), and was up to \(known)")
             }
         }
@@ -144,8 +144,8 @@ struct PartitionChecker {
             copies[Replica(broker: node.number, partition: key)] = nil
         } else if partition.logEnd < cursor.highWatermark {
             world.fail(
-                "what is committed stays",
-                "\(partition.id) was cut to \(partition.logEnd) on broker \(node.number), and was committed up to \(cursor.highWatermark)")
+                "committed entries are never lost",
+                "\(partition.id) was truncated to \(partition.logEnd) on broker \(node.number), and was committed up to \(cursor.highWatermark)")
         }
         cursor.highWatermark = known
         // Replicas compact for themselves, each when it is worth it.
@@ -156,7 +156,7 @@ struct PartitionChecker {
     private mutating func compare(
         _ partition: Partition, on node: SimulatedNode, upTo end: Offset, _ cursor: inout Cursor, _ world: World
     ) {
-        guard let disk = partition.disk.disk as? SimulatedDisk else { invariantFailed("\(partition.id) lies on no simulated disk") }
+        guard let disk = partition.disk.disk as? SimulatedDisk else { invariantFailed("\(partition.id) is not on a simulated disk") }
         let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }

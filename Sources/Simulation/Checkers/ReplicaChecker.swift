@@ -55,11 +55,11 @@ struct ReplicaChecker {
         let before = last[broker].flatMap { $0.life == now.life ? $0.committed : nil } ?? 0
         if let last = last[broker] {
             if now.term < last.term {
-                world.fail("a term never goes back", "broker \(broker): from \(last.term) to \(now.term)")
+                world.fail("a term never decreases", "broker \(broker): from \(last.term) to \(now.term)")
             }
             if last.life == now.life, now.applied < last.applied {
                 world.fail(
-                    "what is applied stays", "broker \(broker): from \(last.applied) to \(now.applied)")
+                    "the applied offset never decreases", "broker \(broker): from \(last.applied) to \(now.applied)")
             }
         }
         last[broker] = now
@@ -68,13 +68,13 @@ struct ReplicaChecker {
         committedMax = max(committedMax, now.committed)
         if now.applied > committedMax {
             world.fail(
-                "only what is committed is applied",
+                "only committed entries are applied",
                 "broker \(broker) applied \(now.applied) of \(committedMax)")
         }
         sameTerms(broker, probe, from: before, world)
         sameState(broker, probe, metadata: metadataHash(of: node, probe), world)
         if !probe.orphanedOwners.isEmpty {
-            world.fail("no ephemeral without its session", "broker \(broker): \(probe.orphanedOwners)")
+            world.fail("every ephemeral znode has a session", "broker \(broker): \(probe.orphanedOwners)")
         }
     }
 
@@ -99,7 +99,7 @@ struct ReplicaChecker {
             let end = committedEnds[index]
             if let known = committed[end], let term = probe.term(before: end), known.term != term {
                 world.fail(
-                    "what is committed stays",
+                    "committed entries are never lost",
                     "the entry before \(end) has term \(known.term) on broker \(known.broker), \(term) on \(broker)"
                 )
             }

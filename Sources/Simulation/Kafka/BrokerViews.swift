@@ -34,7 +34,7 @@ package struct BrokerViews {
     /// - Returns: what is wrong, in words.
     package mutating func made(_ id: TopicID, _ name: String) -> String? {
         if let other = names.updateValue(name, forKey: id), other != name {
-            return "topic id \(id) is \(other)'s and \(name)'s"
+            return "topic id \(id) belongs to both \(other) and \(name)"
         }
         return nil
     }
@@ -54,11 +54,11 @@ package struct BrokerViews {
             }
             if let gone = known.goneAt, gone < asked {
                 return
-                    "broker \(broker) shows \(topic.name) with id \(topic.id), which it had shown to be gone"
+                    "broker \(broker) shows \(topic.name) with id \(topic.id) after reporting it deleted"
             }
             if topic.partitions < known.partitions, known.partitionsAt < asked {
                 return
-                    "broker \(broker) shows \(topic.partitions) partitions of \(topic.name), had shown \(known.partitions)"
+                    "broker \(broker) shows \(topic.partitions) partitions of \(topic.name), down from \(known.partitions)"
             }
             if topic.partitions > known.partitions {
                 (known.partitions, known.partitionsAt) = (topic.partitions, now)

@@ -8,7 +8,7 @@ package struct GroupLedger {
         var heardAt: Instant
     }
 
-    static let rule = "a group reads every record, and each partition has one reader"
+    static let rule = "a group reads every record, and each partition has one consumer"
     /// After that a member that is silent is out.
     static let sessionMs: Int64 = 6000
 
@@ -23,7 +23,7 @@ package struct GroupLedger {
     mutating func given(_ partitions: some Sequence<Int32>, to member: String, askedAt: Instant, now: Instant) -> String? {
         for partition in partitions {
             if let owner = owners[partition], owner.member != member, now < owner.heardAt.adding(milliseconds: Self.sessionMs) {
-                return "\(member) was given partition \(partition), which \(owner.member) had not let go of"
+                return "\(member) was assigned partition \(partition) before \(owner.member) released it"
             }
             owners[partition] = Owner(member: member, heardAt: askedAt)
         }
@@ -41,7 +41,7 @@ package struct GroupLedger {
 
     mutating func read(_ partition: Int32, _ offsets: Range<Int64>) -> String? {
         let end = readUpTo[partition] ?? 0
-        if offsets.lowerBound > end { return "partition \(partition) is read from \(offsets.lowerBound) on, and nobody has read from \(end) on" }
+        if offsets.lowerBound > end { return "partition \(partition) skipped from offset \(end) to \(offsets.lowerBound)" }
         readUpTo[partition] = max(end, offsets.upperBound)
         return nil
     }

@@ -49,10 +49,10 @@ extension KafkaClient {
         var places: [Audit] = []
         for name in options.names {
             guard let topic = workload.topics[name] else { continue }
-            guard topic.isWhole else { return world.note(place, "finds replicas out of sync of", text: "\(name): \(topic)") }
+            guard topic.isWhole else { return world.note(place, "under-replicated:", text: "\(name): \(topic)") }
             for (index, leader) in topic.leaders.enumerated() {
                 guard let leader else {  // Not yet: it asks again.
-                    return world.note(place, "finds no leader of", text: "\(name)-\(index)")
+                    return world.note(place, "no leader:", text: "\(name)-\(index)")
                 }
                 places.append(.records(.init(topic: topic.id, partition: Int32(index)), from: 0, at: leader))
             }

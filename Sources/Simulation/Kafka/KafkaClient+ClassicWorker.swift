@@ -58,7 +58,7 @@ extension KafkaClient {
             guard self.worker!.member == member else { return }
             if answer.errorCode != 0 { return self.refusedPart(answer.errorCode) }
             let given = answer.assignment.map(Int32.init)
-            self.world.note(self.place, "is given", text: "\(given) in generation \(joined.generationId)")
+            self.world.note(self.place, "assigned", text: "\(given) in generation \(joined.generationId)")
             // One that was deposed, and does not know, may say again what it had decided.
             if self.isCoordinator(coordinator) {
                 self.workload.hold(
@@ -91,7 +91,7 @@ extension KafkaClient {
             letGo()
             worker!.id = ""
         default:
-            world.note(place, "is refused", text: "\(ErrorCode(rawValue: code).map { "\($0)" } ?? "\(code)")")
+            world.note(place, "error:", text: "\(ErrorCode(rawValue: code).map { "\($0)" } ?? "\(code)")")
             worker!.coordinator = nil
         }
     }

@@ -90,7 +90,7 @@ extension KafkaClient {
         ask(request, version: 4, at: home) { reply in
             guard reply.errorCode == 0 else { return }
             self.workload.hold(
-                "a producer's id is its own", client: self.number,
+                "producer ids are unique", client: self.number,
                 self.workload.giveProducerID(reply.producerId))
             (self.producer.id, self.producer.epoch) = (reply.producerId, reply.producerEpoch)
         }

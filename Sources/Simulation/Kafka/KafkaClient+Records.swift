@@ -5,7 +5,7 @@ import Vocabulary
 /// What a Kafka client writes to partitions, and reads from them.
 extension KafkaClient {
     /// The rule that all records are held to.
-    static let kept = "what is acknowledged is there, once and for good"
+    static let kept = "acknowledged records are never lost or duplicated"
 
     struct Target {
         let name: String
@@ -168,7 +168,7 @@ extension KafkaClient {
         } catch {
             // It asks again, as a real one does.
             if !options.mayRot {
-                world.fail("the protocol is kept", "Kafka client \(number) got records that cannot be read: \(error)")
+                world.fail("responses follow the protocol", "Kafka client \(number) got records that cannot be decoded: \(error)")
             }
             return nil
         }

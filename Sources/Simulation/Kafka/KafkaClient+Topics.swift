@@ -7,7 +7,7 @@ extension KafkaClient {
     var options: KafkaOptions { workload.options }
 
     func askSomething() {
-        if world.workload.once(in: 40) { drop(home, "it lets go") }
+        if world.workload.once(in: 40) { drop(home, "closed by the client") }
         let pick = Int.random(in: 0..<100, using: &world.workload)
         if options.produces {
             if pick < 45 { return produce() }
@@ -54,7 +54,7 @@ extension KafkaClient {
             if result.errorCode == 0 {
                 self.workload.count(\.created)
                 self.workload.hold(
-                    "a topic's id is its own", client: self.number,
+                    "topic ids are unique", client: self.number,
                     self.workload.views.made(result.topicId, name))
                 return .created(result.topicId)
             }
@@ -155,11 +155,11 @@ extension KafkaClient {
         _ outcome: @escaping (Request.Response) -> TopicOutcome?
     ) {
         let record = workload.history.begin(client: number, name, step, at: world.now)
-        world.note(place, "asks", text: "\(name): \(step)")
+        world.note(place, "request", text: "\(name): \(step)")
         ask(request, version: version, at: home) { reply in
             let outcome = outcome(reply)
             self.world.note(
-                self.place, "told", text: "\(name): \(outcome.map { "\($0)" } ?? "nothing certain")")
+                self.place, "response", text: "\(name): \(outcome.map { "\($0)" } ?? "outcome unknown")")
             guard let outcome else { return }
             self.workload.history.finish(record, outcome, at: self.world.now)
             self.decidedAt = self.world.now
@@ -192,7 +192,7 @@ extension KafkaClient {
                 }
             }
             self.workload.hold(
-                "a broker's view of the topics goes forward", client: self.number,
+                "a broker's topic metadata never regresses", client: self.number,
                 self.workload.views.saw(topics, of: server.number, askedAt: asked, answeredAt: self.world.now)
             )
             self.workload.topics = [:]

@@ -100,7 +100,7 @@ extension KafkaClient {
         (request.transactionalId, request.transactionTimeoutMs) = (transactionalID, 3000)
         ask(request, version: 5, at: coordinator) { answer in
             guard answer.errorCode == 0 else { return self.refusedInTransaction(answer.errorCode) }
-            self.world.note(self.place, "has line", text: "\(self.transactor!.line) as \(answer.producerId):\(answer.producerEpoch)")
+            self.world.note(self.place, "owns input", text: "\(self.transactor!.line) as \(answer.producerId):\(answer.producerEpoch)")
             self.transactor!.producer = (answer.producerId, answer.producerEpoch)
         }
     }
@@ -108,7 +108,7 @@ extension KafkaClient {
     /// What passes is tried again; for the rest it begins anew.
     private func refusedInTransaction(_ code: Int16) {
         let error = ErrorCode(rawValue: code) ?? .unknownServerError
-        world.note(place, "is refused", text: "\(error)")
+        world.note(place, "error:", text: "\(error)")
         switch error {
         case .notCoordinator, .coordinatorNotAvailable: (transactor!.transactionCoordinator, transactor!.groupCoordinator) = (nil, nil)
         case .coordinatorLoadInProgress, .concurrentTransactions, .notEnoughReplicas, .requestTimedOut, .unstableOffsetCommit, .networkException: break
@@ -247,7 +247,7 @@ extension KafkaClient {
                 let isEnd = end == nil && answer.lastStableOffset == answer.highWatermark && start >= answer.highWatermark
                 then(records.filter { $0.0 >= start }, end ?? start, isEnd)
             } catch {
-                self.world.fail("the protocol is kept", "Kafka client \(self.number) got records that cannot be read: \(error)")
+                self.world.fail("responses follow the protocol", "Kafka client \(self.number) got records that cannot be decoded: \(error)")
             }
         }
     }

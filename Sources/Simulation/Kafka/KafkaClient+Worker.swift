@@ -114,7 +114,7 @@ extension KafkaClient {
                 self.workload.group.keeps([], member)
                 (self.worker!.epoch, self.worker!.positions, self.worker!.nextHeartbeat) = (0, [:], self.world.now)
             default:
-                self.world.note(self.place, "is refused", text: "\(ErrorCode(rawValue: answer.errorCode).map { "\($0)" } ?? "\(answer.errorCode)")")
+                self.world.note(self.place, "error:", text: "\(ErrorCode(rawValue: answer.errorCode).map { "\($0)" } ?? "\(answer.errorCode)")")
                 (self.worker!.coordinator, self.worker!.isUnsure) = (nil, true)
             }
         }
@@ -133,7 +133,7 @@ extension KafkaClient {
         if isCoordinator(coordinator) { workload.group.heard(of: worker!.member, at: askedAt) }
         guard let assignment = answer.assignment else { return }
         let given = Set(assignment.topicPartitions.flatMap(\.partitions))
-        world.note(place, "is given", text: "\(given.sorted()) in epoch \(answer.memberEpoch)")
+        world.note(place, "assigned", text: "\(given.sorted()) in epoch \(answer.memberEpoch)")
         workload.hold(
             GroupLedger.rule, client: number,
             workload.group.given(given.subtracting(worker!.positions.keys).sorted(), to: worker!.member, askedAt: askedAt, now: world.now))
@@ -226,7 +226,7 @@ extension KafkaClient {
             let offsets = Dictionary((found.topics.first?.partitions ?? []).map { ($0.partitionIndex, $0.committedOffset) }) { first, _ in first }
             for (partition, offset) in known.sorted(by: { $0.key < $1.key }) where offsets[partition] ?? 0 < offset {
                 self.workload.hold(
-                    "committed offsets stay", client: self.number, "partition \(partition) is at \(offsets[partition] ?? -1), and \(offset) was acknowledged")
+                    "committed offsets are never lost", client: self.number, "partition \(partition) is at \(offsets[partition] ?? -1), and \(offset) was acknowledged")
             }
             self.audits.removeFirst()
         }

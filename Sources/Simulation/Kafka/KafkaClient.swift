@@ -97,7 +97,7 @@ package final class KafkaClient {
         guard wakeAt == world.now else { return }
         wakeAt = nil
         if let first = asked.first, world.now >= first.until {
-            drop(first.server, "no answer")
+            drop(first.server, "no response")
         }
         if asked.isEmpty || maySendMore, nextAction <= world.now {
             let pause =
@@ -173,7 +173,7 @@ package final class KafkaClient {
         _ request: Request, version: Int16, at server: HostID, patienceMs: Int64 = 6000,
         _ answered: @escaping (Request.Response) -> Void
     ) {
-        invariant(asked.isEmpty || asked[0].server == server && maySendMore, "Kafka client \(number) asks two things at once")
+        invariant(asked.isEmpty || asked[0].server == server && maySendMore, "Kafka client \(number) sent a request while another was in flight")
         let id = nextCorrelation
         nextCorrelation += 1
         let until = world.now.adding(milliseconds: patienceMs)
@@ -205,7 +205,7 @@ package final class KafkaClient {
             incoming[server]!.removeFirst(4 + length)
             guard asked.first?.server == server else {
                 return world.fail(
-                    "the protocol is kept", "Kafka client \(number) got an answer it did not ask for")
+                    "responses follow the protocol", "Kafka client \(number) got an unsolicited response")
             }
             let first = asked.removeFirst()
             workload.count(\.answered)
@@ -213,7 +213,7 @@ package final class KafkaClient {
                 try first.answered(frame)
             } catch {
                 world.fail(
-                    "the protocol is kept", "Kafka client \(number) got an answer it cannot read: \(error)")
+                    "responses follow the protocol", "Kafka client \(number) got a response that cannot be decoded: \(error)")
             }
         }
     }

@@ -41,7 +41,7 @@ package final class KafkaWorkload {
 
     /// - Returns: what is wrong, in words.
     func giveProducerID(_ id: Int64) -> String? {
-        producerIDs.insert(id).inserted ? nil : "producer id \(id) was given to another"
+        producerIDs.insert(id).inserted ? nil : "producer id \(id) was issued twice"
     }
 
     func count(_ what: WritableKeyPath<KafkaCounters, Int>, _ more: Int = 1) {

@@ -44,7 +44,7 @@ package struct PartitionLedger {
     ) -> String? {
         var expected = start
         for (offset, value) in records {
-            if offset != expected { return "\(place) has offset \(offset) where \(expected) was to come" }
+            if offset != expected { return "\(place) has offset \(offset) where \(expected) was expected" }
             expected += 1
             if let wrong = vouch(value, at: offset, place) { return "read: \(wrong)" }
         }
@@ -53,19 +53,19 @@ package struct PartitionLedger {
 
     /// A partition's end, as told in answer to a request that was sent when `known` was its end here.
     package func checkEnd(_ told: Int64, known: Int64, _ place: Place) -> String? {
-        told >= known ? nil : "\(place) ends at \(told), and offset \(known - 1) was vouched for"
+        told >= known ? nil : "\(place) ends at \(told), but offset \(known - 1) was acknowledged or read"
     }
 
     private mutating func vouch(_ value: Int64, at offset: Int64, _ place: Place) -> String? {
         guard meant[value] == place else {
-            return "\(place) at \(offset) holds \(value), which nobody wrote there"
+            return "\(place) at \(offset) holds \(value), which was never produced to that partition"
         }
         if let other = placeOf[value], other.place != place || other.offset != offset {
             return "\(value) is at offset \(other.offset) of \(other.place) and at \(offset) of \(place)"
         }
         var values = held[place] ?? []
         if let known = values[safe: offset], known != value {
-            return "\(place) at \(offset) held \(known), holds \(value)"
+            return "\(place) at \(offset) changed from \(known) to \(value)"
         }
         while values.count <= offset { values.append(nil) }
         values[Int(offset)] = value

@@ -47,8 +47,8 @@ package struct TopicHistory {
             case .violated(let stuckAt, let placed):
                 let around = own.suffix(40).map(describe).joined(separator: "; ")
                 return (
-                    "topic \(name): no order of \(own.count) requests fits: \(placed) were placed, not "
-                        + "\(describe(own[stuckAt])); the last: \(around)", undecided
+                    "topic \(name): \(own.count) requests are not linearizable: ordered \(placed), then failed at "
+                        + "\(describe(own[stuckAt])); latest requests: \(around)", undecided
                 )
             }
         }

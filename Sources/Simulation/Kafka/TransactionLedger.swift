@@ -14,7 +14,7 @@ package struct TransactionLedger {
         var isCommitted: Bool?
     }
 
-    static let rule = "a transaction is seen whole or not at all, and its work is done once"
+    static let rule = "transactions are atomic and process each input exactly once"
 
     private var attempts: [Attempt] = []
     private var attemptOf: [Int64: Int] = [:]
@@ -39,8 +39,8 @@ package struct TransactionLedger {
 
     /// A reader of committed records was shown it.
     mutating func read(_ value: Int64, at offset: Int64, of partition: Int32) -> String? {
-        guard let attempt = attemptOf[value] else { return "partition \(partition) has a record at \(offset) that nobody wrote" }
-        if attempts[attempt].isCommitted == false { return "attempt \(attempt) was aborted, and its record at \(partition):\(offset) is shown" }
+        guard let attempt = attemptOf[value] else { return "partition \(partition) has a record at \(offset) that was never produced" }
+        if attempts[attempt].isCommitted == false { return "attempt \(attempt) was aborted, but its record at \(partition):\(offset) is visible" }
         if let before = seen[partition]?.updateValue(value, forKey: offset), before != value { return "partition \(partition) had another record at \(offset)" }
         if seen[partition] == nil { seen[partition] = [offset: value] }
         return nil
@@ -53,31 +53,31 @@ package struct TransactionLedger {
     func check(_ found: [Int32: [Int64: Int64]], next: [Int32: Int64]) -> String? {
         for (partition, records) in seen.sorted(by: { $0.key < $1.key }) {
             for (offset, value) in records.sorted(by: { $0.key < $1.key }) where found[partition]?[offset] != value {
-                return "partition \(partition) showed a record at \(offset) that is not there any more"
+                return "partition \(partition) lost the record at \(offset) after it was read"
             }
         }
         var shown: [Int: Int] = [:]
         var places: Set<Int64> = []
         for (partition, records) in found.sorted(by: { $0.key < $1.key }) {
             for (offset, value) in records.sorted(by: { $0.key < $1.key }) {
-                guard let attempt = attemptOf[value] else { return "partition \(partition) has a record at \(offset) that nobody wrote" }
-                guard places.insert(value).inserted else { return "a record of attempt \(attempt) is there twice" }
+                guard let attempt = attemptOf[value] else { return "partition \(partition) has a record at \(offset) that was never produced" }
+                guard places.insert(value).inserted else { return "a record of attempt \(attempt) is duplicated" }
                 shown[attempt, default: 0] += 1
             }
         }
         var done: [Int32: Set<Int64>] = [:]
         for (index, attempt) in attempts.enumerated() {
             let count = shown[index] ?? 0
-            if count > 0, count < attempt.values.count { return "of attempt \(index) \(count) of \(attempt.values.count) records are shown" }
+            if count > 0, count < attempt.values.count { return "attempt \(index) is partly visible: \(count) of \(attempt.values.count) records" }
             if let isCommitted = attempt.isCommitted, isCommitted != (count > 0) {
-                return "attempt \(index) was \(isCommitted ? "committed" : "aborted"), and \(count) of its records are shown"
+                return "attempt \(index) was \(isCommitted ? "committed" : "aborted"), and \(count) of its records are visible"
             }
-            if count > 0, !done[attempt.line, default: []].insert(attempt.number).inserted { return "line \(attempt.line) has number \(attempt.number) twice" }
+            if count > 0, !done[attempt.line, default: []].insert(attempt.number).inserted { return "offset \(attempt.number) of input \(attempt.line) was processed twice" }
         }
         for (line, next) in next.sorted(by: { $0.key < $1.key }) {
             let numbers = done[line] ?? []
             if numbers != Set(0..<next) {
-                return "line \(line) is committed up to \(next), and \(numbers.symmetricDifference(0..<next).sorted().prefix(5)) are missing or too many"
+                return "input \(line) is committed up to \(next), but offsets \(numbers.symmetricDifference(0..<next).sorted().prefix(5)) are missing or unexpected"
             }
         }
         return nil

@@ -111,9 +111,9 @@ package struct ZnodeHistory {
                     describe(records[$0])
                 }
                 return (
-                    "no order of \(history.count) requests fits: \(placed) were placed, not "
+                    "\(history.count) requests are not linearizable: ordered \(placed), then failed at "
                         + describe(record)
-                        + "; at the time: " + around.joined(separator: "; "), undecided
+                        + "; concurrent requests: " + around.joined(separator: "; "), undecided
                 )
             }
         }

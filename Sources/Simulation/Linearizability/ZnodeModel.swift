@@ -101,7 +101,7 @@ package struct ZnodeModel: SequentialModel {
         case .read: return .found(value: value, version: version, owner: node.owner)
         case .forbidden: return .failed(.noAuth)
         case .createChild, .deleteChild, .endSession, .sweep:
-            invariantFailed("\(step) is about more than a node")
+            invariantFailed("\(step) involves more than one znode")
         }
     }
 }

@@ -82,7 +82,7 @@ final class HostedLoop {
         if idleTurns > 1000 {
             world.fail(
                 "a loop does not spin",
-                "loop \(id.index) of broker \(node.number) had 1000 turns with nothing to do")
+                "loop \(id.index) of broker \(node.number) ran 1000 idle iterations")
         }
     }
 

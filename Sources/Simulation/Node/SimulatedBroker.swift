@@ -132,7 +132,7 @@ enum SimulatedBroker {
             let node = cluster.leader ?? cluster.nodes[0]
             guard node.state == .running else { return }
             node.post(.quorum(.request(.admin(id: 0, .transferLeadership(to: BrokerID(Int32(broker)))))))
-        default: invariantFailed("no operator's wish: \(fault)")
+        default: invariantFailed("not an admin operation: \(fault)")
         }
     }
 }

@@ -22,24 +22,24 @@ package protocol SimulatedLoop: AnyObject {
 
 extension SimulatedLoop {
     package func dialed(_ token: UInt64, peer: String, now: Moment) -> BrokerConnection? {
-        invariantFailed("a connection to \(peer) that nobody asked for")
+        invariantFailed("unrequested connection to \(peer)")
     }
     package func dialFailed(_ token: UInt64, _ failure: DialFailure, now: Moment) {
-        invariantFailed("a connection failed that nobody asked for: \(failure.reason)")
+        invariantFailed("an unrequested connection failed: \(failure.reason)")
     }
     package func shutdown(now: Moment) {}
 }
 
 extension DataLoop: SimulatedLoop {
     package func deliver(_ mail: Mail, now: Moment) {
-        guard case .data(let message, _) = mail else { invariantFailed("another loop's mail came to a data loop") }
+        guard case .data(let message, _) = mail else { invariantFailed("another loop's message was delivered to a data loop") }
         deliver(message, now: now)
     }
 }
 
 extension QuorumLoop: SimulatedLoop {
     package func deliver(_ mail: Mail, now: Moment) {
-        guard case .quorum(let message) = mail else { invariantFailed("another loop's mail came to the quorum loop") }
+        guard case .quorum(let message) = mail else { invariantFailed("another loop's message was delivered to the quorum loop") }
         deliver(message, now: now)
     }
 }
@@ -47,11 +47,11 @@ extension QuorumLoop: SimulatedLoop {
 /// It has no connections.
 extension ControlLoop: SimulatedLoop {
     package func deliver(_ mail: Mail, now: Moment) {
-        guard case .control(let message) = mail else { invariantFailed("another loop's mail came to the control loop") }
+        guard case .control(let message) = mail else { invariantFailed("another loop's message was delivered to the control loop") }
         deliver(message, now: now)
     }
     package func open(listener: String, peer: String, now: Moment) -> BrokerConnection {
-        invariantFailed("a connection came to the control loop")
+        invariantFailed("a connection was assigned to the control loop")
     }
     package func received(_ connection: BrokerConnection, _ bytes: UnsafeMutableRawBufferPointer, now: Moment)
         -> Int

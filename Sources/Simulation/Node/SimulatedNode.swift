@@ -109,7 +109,7 @@ package final class SimulatedNode {
             state = .running
             startFailure = nil
             startedAt = world.now
-            world.note(place, "started, life", life)
+            world.note(place, "started, incarnation", life)
             for index in loops.indices { wakeSoon(index) }
         } catch {
             failed("\(error)")
@@ -130,7 +130,7 @@ package final class SimulatedNode {
     /// An orderly end, as by SIGTERM: the data loops go, then the control loop, then, once the others know, the quorum loop.
     package func stop() {
         guard state == .running else { return }
-        world.note(place, "stops in order")
+        world.note(place, "controlled shutdown")
         willGoDown?()
         for loop in loops { loop.flushMail() }
         state = .stopping
@@ -169,7 +169,7 @@ package final class SimulatedNode {
     /// The process ends with a message.
     func failed(_ why: String) {
         startFailure = why
-        if !mayFail { world.fail("a broker does not stop itself", "broker \(number): \(why)") }
+        if !mayFail { world.fail("a broker does not exit unexpectedly", "broker \(number): \(why)") }
     }
 
     private func listen(_ port: BootedBroker.Port) {

@@ -31,7 +31,7 @@ struct ClientWatches {
         let armed: Known?
         if case .children = seen { armed = children[path] } else { armed = data[path] }
         guard let armed, armed != seen else { return nil }
-        return "\(path) was \(armed) when the watch was left, is \(seen), and no event came"
+        return "\(path) was \(armed) when the watch was set and is now \(seen), but the watch did not fire"
     }
 
     mutating func leave(_ path: String, _ known: Known) {

@@ -58,7 +58,7 @@ final class QuorumOperator {
         do {
             return try KafkaFrame.reply(Array(incoming[4..<4 + length]), to: Request.self, version: version).message
         } catch {
-            world.fail("the protocol is kept", "the operator got a response that cannot be decoded: \(error)")
+            world.fail("responses follow the protocol", "the operator got a response that cannot be decoded: \(error)")
             return nil
         }
     }
@@ -76,7 +76,7 @@ final class QuorumOperator {
         switch notice {
         case .connected(let id) where id == socket:
             guard let request else { return }
-            invariant(network.send(id, request) == request.count, "an operator's request has no room")
+            invariant(network.send(id, request) == request.count, "the operator's request does not fit the socket buffer")
         case .readable(let id) where id == socket:
             incoming += network.read(id)
             guard incoming.count >= 4,
@@ -98,10 +98,10 @@ final class QuorumOperator {
     /// Behind length and header (correlation id, no tags) stand throttle time and error code, of both answers.
     private func answered() {
         guard incoming.count >= 15 else {
-            return world.fail("the protocol is kept", "the operator got an answer of \(incoming.count) bytes")
+            return world.fail("responses follow the protocol", "the operator got a response of \(incoming.count) bytes")
         }
         let code = Int16(incoming[13]) << 8 | Int16(incoming[14])
         if code == 0 { succeeded += 1 }
-        world.note(.world, "the operator was answered", Int(code))
+        world.note(.world, "operator response, error code", Int(code))
     }
 }

@@ -58,7 +58,7 @@ package struct WatchedChanges {
                 guard span.covers(change.path), !span.told.contains(change) else { continue }
                 if guarded.contains(change.path), !mayRead(span.client) { continue }
                 return
-                    "client \(span.client) watched \(span.path) from zxid \(span.from) on, was answered at \(to), and not told "
+                    "client \(span.client) watched \(span.path) from zxid \(span.from) and got a response at \(to), but was not notified "
                     + "of \(change.path)'s change at \(change.zxid)"
             }
         }

@@ -55,14 +55,14 @@ package final class Workload {
         }
         if known.version != stat.version {
             world.fail(
-                "one content per zxid",
+                "a znode has one value per zxid",
                 "client \(client) saw \(path) at \(stat.mzxid) with version \(stat.version), others \(known.version)"
             )
         }
         guard let value else { return }
         if let other = known.value, other != value {
             world.fail(
-                "one content per zxid",
+                "a znode has one value per zxid",
                 "client \(client) saw \(path) at \(stat.mzxid) as \(value), others as \(other)")
         }
         contents[key] = (value, stat.version)
@@ -84,7 +84,7 @@ package final class Workload {
         checkRising(writes, "zxids are unique and rise in real time", "zxid")
         checkRising(sequences, "sequential nodes' numbers are unique and rise in real time", "number")
         if let wrong = watched.check(mayRead: ZnodeClient.isOwner) {
-            world.fail("each change is told to who watches", wrong)
+            world.fail("watchers are notified of every change", wrong)
         }
         let (violation, undecided) = history.check()
         if let violation { world.fail("linearizable", violation) }
@@ -104,7 +104,7 @@ package final class Workload {
             if let latest, write.returned < latest.invoked {
                 return world.fail(
                     rule,
-                    "client \(latest.client) asked after client \(write.client) was answered with \(write.number), "
+                    "client \(latest.client) sent its request after client \(write.client) received \(write.number), "
                         + "and got \(latest.number)")
             }
             if latest.map({ $0.invoked < write.invoked }) ?? true { latest = write }

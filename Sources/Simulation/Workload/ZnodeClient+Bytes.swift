@@ -49,17 +49,17 @@ extension ZnodeClient {
             let header = try ZooKeeperReplyHeader(span, &at)
             if header.xid == Xid.notification { return fired(try WatcherEvent(span, &at), zxid: header.zxid) }
             guard let request = takePending(header.xid) else {
-                return broken("an answer that nobody asked for: \(header)")
+                return broken("an unsolicited response: \(header)")
             }
             guard request.xid == header.xid else {
-                return broken("answers come in order: \(request.xid) was next, not \(header)")
+                return broken("a response out of order: expected xid \(request.xid), received \(header)")
             }
             let reply = try ZooKeeperReply(span, &at, to: request.opCode, code: header.code)
             answered(request, reply, zxid: header.zxid)
-        } catch { broken("an answer that cannot be read: \(error)") }
+        } catch { broken("a response that cannot be decoded: \(error)") }
     }
 
-    func broken(_ how: String) { world.fail("the protocol is kept", "client \(number) got \(how)") }
+    func broken(_ how: String) { world.fail("responses follow the protocol", "client \(number) got \(how)") }
 
     /// Answers come in the order of the requests; only a ping's may come before that.
     func takePending(_ xid: Int32) -> Pending? {

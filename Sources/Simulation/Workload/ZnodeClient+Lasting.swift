@@ -36,8 +36,8 @@ extension ZnodeClient {
             guard zxid > 0, !isOfChildren else { continue }
             if !spans[index].told.insert(.init(path: event.path, zxid: zxid)).inserted {
                 world.fail(
-                    "a change is told once",
-                    "client \(number) was told twice of \(event.path)'s change at \(zxid)")
+                    "a watch fires once per change",
+                    "client \(number) was notified twice of \(event.path)'s change at \(zxid)")
             }
         }
         return isMeant
@@ -48,8 +48,8 @@ extension ZnodeClient {
         let told = WatchedChanges.Told(path: path, zxid: stat.mzxid)
         for span in spans where span.covers(path) && stat.mzxid > span.from && !span.told.contains(told) {
             world.fail(
-                "the event comes before the new data",
-                "client \(number) watches \(span.path), and read \(path) of zxid \(stat.mzxid) without having been told"
+                "a watch event precedes the new data",
+                "client \(number) watches \(span.path), and read \(path) of zxid \(stat.mzxid) before the watch event"
             )
         }
     }

@@ -70,6 +70,6 @@ extension ZnodeClient {
     func sawDue(_ path: String, _ reply: ZooKeeperReply) {
         guard case .stat(let stat) = reply else { return }
         if options.containerPaths.contains(path), stat.cversion == 0 { return }
-        world.fail("what is due to go goes", "\(path) is still there, with \(stat.numChildren) children")
+        world.fail("expired TTL nodes and empty containers are deleted", "\(path) still exists, with \(stat.numChildren) children")
     }
 }

@@ -9,22 +9,22 @@ extension ZnodeClient {
         if case .close = request.purpose { return closed() }
         if zxid < lastZxid {
             world.fail(
-                "a client's view never goes back",
-                "client \(number) had seen zxid \(lastZxid), and \(request.opCode) was answered with \(zxid)")
+                "a client's zxid never decreases",
+                "client \(number) had seen zxid \(lastZxid), but \(request.opCode) returned \(zxid)")
         }
         zxidBefore = lastZxid
         lastZxid = max(lastZxid, zxid)
         workload.told(zxid)
         if case .read(record: _?, _, _) = request.purpose, zxid < request.toldBefore {
             world.fail(
-                "a read behind a sync is not old",
-                "client \(number) was answered at zxid \(zxid); \(request.toldBefore) had been told before it asked"
+                "a read after a sync is not stale",
+                "client \(number) read at zxid \(zxid), but \(request.toldBefore) was visible before its request"
             )
         }
         switch request.purpose {
         case .ping, .close, .sync, .prepare, .cleanUp: break
         case .setWatches: rearmedWatches(zxid: zxid)
-        case .auth: if reply.code != .ok { broken("\(reply.code) to its password") }
+        case .auth: if reply.code != .ok { broken("\(reply.code) for its auth request") }
         case .addWatch(let path, let isRecursive): addedWatch(path, isRecursive: isRecursive, zxid: zxid)
         case .due(let path): sawDue(path, reply)
         case .write(let record): wrote(record, request, reply, zxid)
@@ -41,7 +41,7 @@ extension ZnodeClient {
         let isLasting = tellLasting(event, zxid: zxid)
         guard !watches.fire(event.kind, event.path), !isLasting else { return }
         world.fail(
-            "an event has a watch",
+            "every watch event matches a watch",
             "client \(number) got \(event.kind) of \(event.path) and has no such watch")
     }
 
@@ -98,8 +98,8 @@ extension ZnodeClient {
         guard let own = shown.first else { return }
         if told < own || shown.contains(where: { $0 != own }) {
             world.fail(
-                "a write shows its zxid",
-                "client \(number)'s write was answered at \(told), its nodes say \(shown)")
+                "a write's zxid matches its znodes",
+                "client \(number)'s write returned zxid \(told), but its znodes have \(shown)")
         }
         workload.wrote(zxid: own, invoked: request.sentAt, client: number)
     }
@@ -161,7 +161,7 @@ extension ZnodeClient {
         switch reply {
         case .data(let bytes, let stat):
             guard let value = Self.value(of: bytes) else {
-                return broken("data that nobody wrote, of \(path)")
+                return broken("data that was never written to \(path)")
             }
             workload.sawContent(path, stat, value: value, client: number)
             result = .found(value: value, version: stat.version, owner: stat.ephemeralOwner)
@@ -181,7 +181,7 @@ extension ZnodeClient {
         default: return
         }
         if let wrong = watches.contradiction(path, seen) {
-            world.fail("the event comes before the new data", "client \(number): \(wrong)")
+            world.fail("a watch event precedes the new data", "client \(number): \(wrong)")
         }
         if let record { workload.history.finish(record, .answered([result]), at: world.now) }
         // getData of a node that is not there leaves none.
@@ -192,11 +192,11 @@ extension ZnodeClient {
         guard case .children(let names, let stat) = reply else { return }
         if Int(stat.numChildren) != names.count || Set(names).count != names.count {
             return broken(
-                "children of \(path) that are \(names.count), and a stat that says \(stat.numChildren)")
+                "\(names.count) children of \(path), but numChildren is \(stat.numChildren)")
         }
         let seen = ClientWatches.Known.children(pzxid: stat.pzxid, cversion: stat.cversion)
         if let wrong = watches.contradiction(path, seen) {
-            world.fail("the event comes before the new data", "client \(number): \(wrong)")
+            world.fail("a watch event precedes the new data", "client \(number): \(wrong)")
         }
         if leavesWatch { watches.leave(path, seen) }
     }

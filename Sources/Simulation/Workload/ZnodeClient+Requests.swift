@@ -25,7 +25,7 @@ extension ZnodeClient {
         default:
             switch isSteady ? 8 : Int.random(in: 0..<8, using: &world.workload) {
             case 0, 1: closeSession()
-            case 2: disconnect("it lets go")
+            case 2: disconnect("closed by the client")
             default: readPlainly(anyPath())
             }
         }

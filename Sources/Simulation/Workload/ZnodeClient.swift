@@ -101,7 +101,7 @@ package final class ZnodeClient {
         switch state {
         case .idle: connect()
         case .dialing, .greeting:
-            if silentForMs >= Int64(workload.options.sessionTimeoutMs) / 3 { disconnect("no answer") }
+            if silentForMs >= Int64(workload.options.sessionTimeoutMs) / 3 { disconnect("no response") }
         case .connected: act()
         }
         reschedule()
@@ -172,7 +172,7 @@ package final class ZnodeClient {
         if !isSteady, world.workload.once(in: workload.options.napOnceIn) {
             delay = Int64.random(in: 0...2 * Int64(workload.options.sessionTimeoutMs), using: &world.workload)
             if session.id != 0, world.workload.once(in: 3) {
-                world.note(place, "dies, and leaves session", text: String(session.id, radix: 16))
+                world.note(place, "crashed, abandoning session", text: String(session.id, radix: 16))
                 endSession(isAnswered: false)
             }
         }
@@ -184,7 +184,7 @@ package final class ZnodeClient {
         if session.id != 0, response.sessionID != session.id {
             world.fail(
                 "a session keeps its id",
-                "client \(number) asked for \(session.id) and got \(response.sessionID)")
+                "client \(number) requested session \(session.id) and got \(response.sessionID)")
         }
         if session.id == 0 { workload.count(\.sessions) }
         workload.count(\.connects)
@@ -206,8 +206,8 @@ package final class ZnodeClient {
         world.note(place, "session expired", text: String(session.id, radix: 16))
         if session.id != 0, world.now < session.knownAliveAt.adding(milliseconds: session.timeoutMs) {
             world.fail(
-                "a session that is heard from does not expire",
-                "client \(number)'s expired \((world.now - session.knownAliveAt) / 1_000_000) ms after a request that the "
+                "an active session does not expire",
+                "client \(number)'s session expired \((world.now - session.knownAliveAt) / 1_000_000) ms after a request that the "
                     + "leader knew of; its timeout is \(session.timeoutMs) ms")
         }
         endSession(isAnswered: true)
