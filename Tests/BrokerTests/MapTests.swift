@@ -1,34 +1,33 @@
 import Foundation
 import Testing
 
-/// The map in `Sources/README.md` names files and functions; one that was renamed or moved away fails here.
+/// Fails when a file or function in `docs/code-map.md` is renamed or moved.
 struct MapTests {
-    private static let sources = URL(filePath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../Sources").standardized
+    private static let root = URL(filePath: #filePath).deletingLastPathComponent()
+        .appending(path: "../..").standardized
 
-    /// Every Swift file below `Sources`, by its name.
-    private static func files() throws -> [String: [URL]] {
-        let paths = FileManager.default.enumerator(at: sources, includingPropertiesForKeys: nil)
-        var files: [String: [URL]] = [:]
-        while let url = paths?.nextObject() as? URL {
-            if url.pathExtension == "swift" { files[url.lastPathComponent, default: []].append(url) }
-        }
-        return files
+    private func read(_ path: Substring) throws -> String {
+        try String(contentsOf: Self.root.appending(path: path), encoding: .utf8)
     }
 
-    @Test func `what the map names is there`() throws {
-        let map = try String(contentsOf: Self.sources.appending(path: "README.md"), encoding: .utf8)
-        let files = try Self.files()
-        // `File.swift` `function`, `function`
-        let steps = map.matches(of: /`([\w+]+\.swift)` ((?:`\w+`(?:, )?)+)/)
-        #expect(steps.count > 30)
-        for step in steps {
-            let found = files[String(step.1)] ?? []
-            #expect(!found.isEmpty, "\(step.1) is not there")
-            let text = try found.map { try String(contentsOf: $0, encoding: .utf8) }.joined()
-            for name in step.2.matches(of: /\w+/) {
-                #expect(text.contains("func \(name.0)"), "\(step.1) has no function \(name.0)")
+    @Test func `the files and functions in the code map exist`() throws {
+        let map = try read("docs/code-map.md")
+        var definitions: [Substring: Substring] = [:]
+        for match in map.matches(of: /\n\[([\w+]+\.swift)\]: \.\.\/(\S+)/) { definitions[match.1] = match.2 }
+
+        // An inline or reference link to a file, and the functions that directly follow it.
+        let links = map.matches(of: /\[([\w+]+\.swift)\](?:\(\.\.\/([^)]+)\))?((?:,?\s+`\w+`)*)/)
+        var functionCount = 0
+        for link in links {
+            let target: Substring? = link.2 ?? definitions[link.1]
+            let path = try #require(target, "\(link.1) has no link definition")
+            let source = try read(path)
+            for name in link.3.matches(of: /\w+/) {
+                let isDeclared = source.contains("func \(name.0)(") || source.contains("func \(name.0)<")
+                #expect(isDeclared, "\(path) has no function \(name.0)")
+                functionCount += 1
             }
         }
+        #expect(functionCount > 100)
     }
 }
