@@ -29,7 +29,7 @@ struct MetadataCommandCodecTests {
                 try MetadataCommand(decoding: Array(bytes[..<count]))
             }
         }
-        #expect(throws: FieldError.malformed(at: bytes.count, "bytes left over")) {
+        #expect(throws: FieldError.malformed(at: bytes.count, "unexpected trailing bytes")) {
             try MetadataCommand(decoding: bytes + [0])
         }
     }
@@ -43,13 +43,13 @@ struct MetadataCommandCodecTests {
     }
 
     @Test func `numbers that stand for nothing are refused by name`() {
-        #expect(throws: FieldError.malformed(at: 3, "2 is no way to name a topic")) {
+        #expect(throws: FieldError.malformed(at: 3, "2 is not a valid topic reference type")) {
             try MetadataCommand(decoding: [4, 0, 1, 2, 0])
         }
-        #expect(throws: FieldError.malformed(at: 3, "3 is no resource type")) {
+        #expect(throws: FieldError.malformed(at: 3, "3 is not a valid resource type")) {
             try MetadataCommand(decoding: [6, 0, 1, 3, 0, 0, 0])
         }
-        #expect(throws: FieldError.malformed(at: 7, "4 is no operation")) {
+        #expect(throws: FieldError.malformed(at: 7, "4 is not a valid operation")) {
             try MetadataCommand(decoding: [7, 0, 1, 2, 0, 1, 0, 4, 0, 0])
         }
     }

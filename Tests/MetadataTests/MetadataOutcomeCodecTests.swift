@@ -25,7 +25,7 @@ struct MetadataOutcomeCodecTests {
                 try MetadataOutcome(decoding: Array(bytes[..<count]))
             }
         }
-        #expect(throws: FieldError.malformed(at: bytes.count, "bytes left over")) {
+        #expect(throws: FieldError.malformed(at: bytes.count, "unexpected trailing bytes")) {
             try MetadataOutcome(decoding: bytes + [0])
         }
     }
@@ -35,7 +35,7 @@ struct MetadataOutcomeCodecTests {
         #expect(throws: FieldError.unknownVersion(1, at: 1)) {
             try MetadataOutcome(decoding: [1, 1])
         }
-        #expect(throws: FieldError.malformed(at: 2, "32000 is no error code")) {
+        #expect(throws: FieldError.malformed(at: 2, "32000 is not a valid error code")) {
             try MetadataOutcome(decoding: [0, 0, 0x7D, 0x00, 0])
         }
     }

@@ -97,7 +97,7 @@ struct MetadataRecordCodecTests {
         for count in bytes.indices {
             #expect(throws: FieldError.self) { try MetadataRecord(decoding: Array(bytes[..<count])) }
         }
-        #expect(throws: FieldError.malformed(at: bytes.count, "bytes left over")) {
+        #expect(throws: FieldError.malformed(at: bytes.count, "unexpected trailing bytes")) {
             try MetadataRecord(decoding: bytes + [0])
         }
     }
@@ -121,7 +121,7 @@ struct MetadataRecordCodecTests {
         #expect(throws: FieldError.unknownVersion(1, at: 1)) {
             try MetadataRecord(decoding: [11, 1] + Array(repeating: 0, count: 16))
         }
-        #expect("\(FieldError.unknownType(99, at: 0))".contains("later version"))
+        #expect("\(FieldError.unknownType(99, at: 0))".contains("newer release"))
     }
 
     @Test func `a length beyond the bytes at hand reserves nothing`() {

@@ -104,14 +104,14 @@ package struct BrokerSettings: Sendable {
         if !(reader.text("authorizer.class.name") ?? "").isEmpty {
             reader.add(
                 "authorizer.class.name",
-                "access lists are not built yet: whoever reaches this broker may do anything. Without the property it starts")
+                "Kafka ACLs are not supported, so every client would have full access; remove the property to start anyway")
         }
-        if logDirs.isEmpty { reader.add("log.dirs", "names no directory") }
-        if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "names a directory twice") }
+        if logDirs.isEmpty { reader.add("log.dirs", "no directory is set; list at least one") }
+        if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "a directory is listed twice; remove the duplicate") }
         if journalDirs.count != logDirs.count {
             reader.add(
                 "log.journal.dirs",
-                "names \(journalDirs.count) directories for the \(logDirs.count) of log.dirs: it takes one for each, or one for all")
+                "lists \(journalDirs.count) directories, but log.dirs lists \(logDirs.count); set one per log directory, or one for all")
         }
         if !reader.problems.isEmpty { throw SettingsProblems(problems: reader.problems) }
     }
@@ -128,12 +128,12 @@ package struct BrokerSettings: Sendable {
         let protocols = reader.pairs("listener.security.protocol.map")
         let forReplicas = Set(controllerListeners.map(\.name))
         if listeners.isEmpty, !controllerListeners.isEmpty {
-            reader.add("listeners", "names no listener for clients: all are in controller.listener.names")
+            reader.add("listeners", "no client listener is set; add one that is not in controller.listener.names")
         }
         if forReplicas.contains(ZooKeeperSettings.listenerName) {
             reader.add(
                 "controller.listener.names",
-                "\(ZooKeeperSettings.listenerName) is what zookeeper.listeners is called; take another name")
+                "\(ZooKeeperSettings.listenerName) is reserved for zookeeper.listeners; choose another name")
         }
         for listener in listeners + controllerListeners {
             // As in Kafka, the replicas' listener may go without an entry in the map.
@@ -141,25 +141,25 @@ package struct BrokerSettings: Sendable {
             if known == nil {
                 let hint =
                     listener.name == "CONTROLLER"
-                    ? "; if it is for the quorum, name it in controller.listener.names" : ""
+                    ? "; if it is the quorum listener, add it to controller.listener.names" : "; add \(listener.name):PLAINTEXT"
                 reader.add(
                     "listeners", "\(listener.name) has no protocol in listener.security.protocol.map\(hint)")
             } else if known != "PLAINTEXT" {
                 reader.add(
-                    "listeners", "\(listener.name) asks for \(known!), which is not built yet; use PLAINTEXT")
+                    "listeners", "\(listener.name) uses \(known!), which is not supported; use PLAINTEXT")
             }
         }
         for listener in told
         where !(listeners + controllerListeners).contains(where: { $0.name == listener.name }) {
-            reader.add("advertised.listeners", "\(listener.name) is not one of 'listeners'")
+            reader.add("advertised.listeners", "\(listener.name) is not one of 'listeners'; add it there, or remove it here")
         }
         if let name = broker.interBrokerListener, !listeners.contains(where: { $0.name == name }) {
-            reader.add("inter.broker.listener.name", "\(name) is not one of 'listeners' for clients and brokers")
+            reader.add("inter.broker.listener.name", "\(name) is not a client listener; choose a non-controller name from 'listeners'")
         }
         for listener in told where listener.host == "0.0.0.0" || listener.host == "::" {
             reader.add(
                 "advertised.listeners",
-                "\(forReplicas.contains(listener.name) ? "replicas" : "clients") cannot connect to \(listener.host); set "
+                "\(forReplicas.contains(listener.name) ? "quorum members" : "clients") cannot connect to \(listener.host); set "
                     + "advertised.listeners to an address they can reach")
         }
     }

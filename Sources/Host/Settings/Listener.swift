@@ -51,13 +51,13 @@ package struct Listener: Equatable, Sendable, CustomStringConvertible {
             }
             if found.contains(where: { $0.name == listener.name }) {
                 return .failure(
-                    SettingsProblem(place: "", message: "two listeners are named \(listener.name)"))
+                    SettingsProblem(place: "", message: "two listeners are named \(listener.name); rename one"))
             }
             if listener.port != 0,
                 found.contains(where: { $0.port == listener.port && $0.host == listener.host })
             {
                 return .failure(
-                    SettingsProblem(place: "", message: "two listeners have the address \(listener.address)"))
+                    SettingsProblem(place: "", message: "two listeners have the address \(listener.address); change one port"))
             }
             found.append(listener)
         }

@@ -9,7 +9,7 @@ extension SettingsReader {
         let roles = list("process.roles")
         quorum.mayVote = roles.contains("controller")
         if !roles.contains("broker") {
-            add("process.roles", "a controller that is no broker is not built; say broker,controller")
+            add("process.roles", "controller-only nodes are not supported; set process.roles=broker,controller")
         }
         quorum.endpoint = listener.map {
             BrokerConfig.Endpoint(listener: $0.name, host: $0.host, port: Int32($0.port))
@@ -29,13 +29,13 @@ extension SettingsReader {
         if quorum.brokerHeartbeatMs >= quorum.brokerSessionMs {
             add(
                 "broker.heartbeat.interval.ms",
-                "\(quorum.brokerHeartbeatMs) ms is not below broker.session.timeout.ms, "
-                    + "\(quorum.brokerSessionMs): the broker would be fenced between two heartbeats")
+                "\(quorum.brokerHeartbeatMs) ms must be less than broker.session.timeout.ms "
+                    + "(\(quorum.brokerSessionMs) ms), or the broker could be fenced between heartbeats")
         }
         if !quorum.mayVote, quorum.places.isEmpty {
             add(
                 "process.roles",
-                "a broker that does not vote must know where the quorum is; set controller.quorum.bootstrap.servers"
+                "a broker without the controller role needs the quorum's address; set controller.quorum.bootstrap.servers"
             )
         }
         return quorum
@@ -46,21 +46,21 @@ extension SettingsReader {
         let voters = list("controller.quorum.voters").compactMap { voter($0) }
         for (index, place) in voters.enumerated() {
             if voters[..<index].contains(where: { $0.id == place.id }) {
-                add("controller.quorum.voters", "names \(place.id!) twice")
+                add("controller.quorum.voters", "voter \(place.id!) is listed twice; remove the duplicate")
             }
         }
         var places = voters.filter { $0.id != me }
         if !places.isEmpty, places.count < voters.count, listener == nil {
             add(
                 "controller.quorum.voters",
-                "names this broker, \(me), beside others, but none of 'listeners' is for them: add a listener like "
+                "this broker (\(me)) is one of several voters but has no controller listener; add a listener like "
                     + "CONTROLLER://127.0.0.1:9093 and set controller.listener.names=CONTROLLER")
         }
         let servers = addresses(
             "controller.quorum.bootstrap.servers", listener: "CONTROLLER", like: "broker1.example.org:9093")
         for server in servers {
             if server.host.isEmpty || server.port == 0 {
-                add("controller.quorum.bootstrap.servers", "'\(server.address)' lacks a host or a port")
+                add("controller.quorum.bootstrap.servers", "'\(server.address)' needs a host and a port other than 0")
                 continue
             }
             if let listener, Self.isSame(server, listener) { continue }
@@ -97,8 +97,8 @@ extension SettingsReader {
         if settings.sessionTimeoutMinMs > settings.sessionTimeoutMaxMs {
             add(
                 "zookeeper.minSessionTimeout",
-                "\(settings.sessionTimeoutMinMs) ms is above zookeeper.maxSessionTimeout, "
-                    + "\(settings.sessionTimeoutMaxMs) ms")
+                "\(settings.sessionTimeoutMinMs) ms must not exceed zookeeper.maxSessionTimeout "
+                    + "(\(settings.sessionTimeoutMaxMs) ms)")
         }
         let connections = int("zookeeper.maxClientCnxns")
         settings.connectionsPerAddressMax = connections == 0 ? .max : connections
@@ -127,7 +127,7 @@ extension SettingsReader {
         for word in words where !ZooKeeperSettings.knownCommands.contains(word) {
             add(
                 name,
-                "'\(word)' is no four-letter word; there are \(ZooKeeperSettings.knownCommands.sorted().joined(separator: ", "))"
+                "'\(word)' is not a known four-letter command; choose from \(ZooKeeperSettings.knownCommands.sorted().joined(separator: ", "))"
             )
         }
         return .only(Set(words))
@@ -138,7 +138,7 @@ extension SettingsReader {
         guard let digest = text(name), !digest.isEmpty else { return nil }
         let parts = digest.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count == 2, parts[0] == "super", parts[1].utf8.count == 28, parts[1].hasSuffix("=") else {
-            add(name, "it is not super: and 28 characters of base64, the SHA-1 of super:password")
+            add(name, "expected super:DIGEST, where DIGEST is the base64 SHA-1 of super:PASSWORD (28 characters)")
             return nil
         }
         return digest

@@ -93,7 +93,7 @@ struct SettingsReader {
             guard let colon = item.lastIndex(of: ":"), let count = Int(item[item.index(after: colon)...]),
                 count >= 0
             else {
-                add(name, "'\(item)' is not address:count")
+                add(name, "'\(item)' is not address:count, like 10.0.0.7:100")
                 continue
             }
             found[String(item[..<colon])] = count
@@ -105,11 +105,11 @@ struct SettingsReader {
 
     private static func unknown(_ name: String) -> String {
         if let topic = ConfigCatalogue.topic[name] {
-            let broker = topic.brokerSynonym.map { "; for all topics set '\($0)'" } ?? ""
-            return "'\(name)' is a topic's configuration, not a broker's\(broker)"
+            let broker = topic.brokerSynonym.map { "; to change the default for all topics, set '\($0)'" } ?? ""
+            return "'\(name)' is a topic config, not a broker property\(broker)"
         }
         if isOfKafkasZooKeeper(name) {
-            return "'\(name)' is not needed: the cluster needs no ZooKeeper; remove the line"
+            return "'\(name)' is not needed: Needletail does not use an external ZooKeeper; remove the line"
         }
         let near = ConfigCatalogue.broker.names
             .map { (name: $0, distance: distance(name, $0)) }

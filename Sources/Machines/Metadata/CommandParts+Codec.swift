@@ -40,7 +40,7 @@ extension TopicReference {
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
-        switch try input.choice(Kind.self, "way to name a topic") {
+        switch try input.choice(Kind.self, "topic reference type") {
         case .name: self = .name(try input.string())
         case .id: self = .id(try input.uuid())
         }

@@ -3,169 +3,184 @@ import Vocabulary
 // The broker's own configurations: Kafka's names and defaults (its 4.4 configuration pages), and ours where marked.
 extension ConfigCatalogue {
     mutating func addBrokerBasics() {
-        add("node.id", .int, "1", .atLeast(0), .high, does: "This broker's id in its cluster.")
-        add("broker.id", .int, nil, .atLeast(-1), .high, does: "An older name of node.id.")
+        add(
+            "node.id", .int, "1", .atLeast(0), .high,
+            does: "Unique id of this broker. It must match the id recorded in the log directories.")
+        add("broker.id", .int, nil, .atLeast(-1), .high, does: "Older name of node.id, used only if node.id is not set.")
         add(
             "cluster.id", .string, nil, .nonEmpty, .medium,
-            does: "Ours: the cluster's id, if a new one is not to be drawn at the first start.")
+            does: "Id for a new cluster; random if unset. Log directories of another cluster are refused. Needletail only.")
         add(
             "broker.rack", .string, nil,
-            does: "Where the broker stands: replicas of a partition go to different racks.")
+            does: "Rack or zone of this broker. The replicas of a partition are spread across racks.")
         add(
             "http.listener", .string, "127.0.0.1:8080",
-            does: "Ours: host:port of the console, /metrics and /health; empty for none.")
+            does: "host:port of the HTTP server for /metrics, /health and /ready. Empty disables it. Needletail only.")
         add(
             "num.partitions", .int, "1", .atLeast(1),
-            does: "How many partitions a topic gets when its creator does not say.")
+            does: "Partition count of a new topic when the request gives none.")
         add(
             "default.replication.factor", .int, "1", .atLeast(1),
-            does: "How many replicas a topic gets when its creator does not say.")
+            does: "Replication factor of a new topic when the request gives none.")
         add(
             "auto.create.topics.enable", .boolean, "true", .any, .high,
-            does: "Whether a client that asks for a topic that is not there gets one.")
+            does: "Create a missing topic when a client requests its metadata and allows creation.")
         add(
-            "delete.topic.enable", .boolean, "true", .any, .high, does: "Whether topics can be deleted.")
+            "delete.topic.enable", .boolean, "true", .any, .high, does: "Allow topics to be deleted.")
         add(
             "create.topic.policy.class.name", .class, nil, .any, .low, .later,
-            does: "A class that judges new topics; there is none here.")
+            does: "Java class that validates new topics.")
         add(
             "alter.config.policy.class.name", .class, nil, .any, .low, .later,
-            does: "A class that judges changes of configuration; there is none here.")
+            does: "Java class that validates configuration changes.")
         add(
             "producer.id.expiration.ms", .int, "86400000", .atLeast(1), .low, reach: .clusterWide,
-            does: "How long a partition remembers an idempotent producer that is silent.")
+            does: "How long a partition keeps the deduplication state of an idle producer.")
         add(
             "producer.id.expiration.check.interval.ms", .int, "600000", .atLeast(1), .low, .later,
-            does: "How often forgotten producers are looked for; here as often as old data.")
+            does: "Interval of Kafka's scan for expired producer ids.")
         add(
             "background.threads", .int, "10", .atLeast(1), .high, reach: .clusterWide, .later,
-            does: "Threads for background work; this broker sizes its pools itself.")
+            does: "Size of Kafka's background thread pool. Needletail sizes its pools itself.")
         add(
             "request.timeout.ms", .int, "30000", .atLeast(0), .high, .later,
-            does: "How long a broker waits for another's answer.")
+            does: "Timeout of requests between brokers.")
         add(
             "metric.reporters", .list, "", .any, .low, reach: .clusterWide, .later,
-            does: "Classes that carry metrics away; here they are served over HTTP.")
+            does: "Java classes that export metrics. Needletail serves metrics on http.listener.")
     }
 
     mutating func addBrokerNetwork() {
         add(
             "listeners", .list, "PLAINTEXT://:9092", .nonEmpty, .high, reach: .perBroker, .atStart,
-            does: "Where the broker listens: NAME://host:port, separated by commas.")
+            does: "Addresses to listen on, as NAME://host:port.")
         add(
             "advertised.listeners", .list, nil, .any, .high,
-            does: "Where clients find the broker, if not where it listens.")
+            does: "Addresses that clients and other brokers are told to use. Defaults to 'listeners'.")
         add(
             "listener.security.protocol.map", .string,
             "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", .any, .low,
-            reach: .perBroker, .atStart, does: "The security protocol behind each listener's name.")
+            reach: .perBroker, .atStart, does: "NAME:PROTOCOL for each listener. Only PLAINTEXT listeners are supported.")
         add(
             "inter.broker.listener.name", .string, nil, .any, .medium,
-            does: "The listener that brokers use among themselves. Without it they take any whose advertised address differs "
-                + "between them.")
+            does: """
+                Listener for replication and forwarded requests. Defaults to each broker's first listener \
+                whose advertised address no other broker shares.
+                """)
         add(
             "request.forwarding", .string, "auto", .oneOf(["auto", "always", "never"]),
-            does: "Ours: whether a broker passes requests for partitions that another one leads on to it: Produce, Fetch, "
-                + "ListOffsets, OffsetForLeaderEpoch. `auto` does so on listeners that advertise one address for several "
-                + "brokers, as behind a load balancer. The brokers need a listener of their own for it: "
-                + "inter.broker.listener.name.")
+            does: """
+                Forward Produce, Fetch, ListOffsets and OffsetForLeaderEpoch to the partition leader. With \
+                auto, only listeners that share their advertised address with another broker do so. \
+                Needletail only.
+                """)
         add(
             "security.inter.broker.protocol", .string, "PLAINTEXT",
             .oneOf(["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), .medium, .later,
-            does: "The security protocol that brokers use among themselves.")
+            does: "Security protocol between brokers.")
         add(
             "early.start.listeners", .list, nil, .any, .medium, .later,
-            does: "Listeners that open before the broker is ready.")
+            does: "Listeners that open before the authorizer is ready.")
         add(
             "num.network.threads", .int, "0", .atLeast(0), .high, reach: .clusterWide, .atStart, ofListeners: true,
-            does: "Data loops, each a thread that owns its connections; 0, our default, is one for each core."
-        )
+            does: "Number of event loops that serve connections, appends and fetches. 0 means one per core.")
         add(
             "num.io.threads", .int, "8", .atLeast(1), .high, reach: .clusterWide, .later,
-            does: "Kafka's request threads. Here the data loops do that work.")
+            does: "Number of Kafka's request handler threads. See num.network.threads.")
         add(
             "queued.max.requests", .int, "500", .atLeast(1), .high, .later,
-            does: "How many requests may wait before sockets are read no further. Here requests are served as they "
-                + "are read, and a connection whose answers are not taken is read no further.")
+            does: """
+                Length of Kafka's request queue. Needletail handles requests as it reads them, and stops \
+                reading from a client that does not read its responses.
+                """)
         add(
             "queued.max.request.bytes", .long, "268435456", .atLeast(-1),
-            does: "How many bytes of requests all connections together may have in memory; whose request finds no room "
-                + "is read on when there is some. Requests up to 64 KiB are always read. -1, Kafka's default, is "
-                + "without limit.")
+            does: """
+                Memory for requests across all connections. At the limit, requests over 64 KiB wait unread. \
+                -1 or 0 means no limit.
+                """)
         add(
-            "socket.request.max.bytes", .int, "104857600", .atLeast(1), .high, does: "The largest request.")
+            "socket.request.max.bytes", .int, "104857600", .atLeast(1), .high,
+            does: "Maximum request size. A larger request closes its connection.")
         add(
             "socket.send.buffer.bytes", .int, "-1", .atLeast(-1), .high,
-            does: "SO_SNDBUF of connections; -1, our default, leaves it to the system, which sizes it as needed "
-                + "(Kafka's is 102400).")
+            does: "SO_SNDBUF of connections. -1 lets the kernel tune it.")
         add(
             "socket.receive.buffer.bytes", .int, "-1", .atLeast(-1), .high,
-            does: "SO_RCVBUF of connections; -1, our default, leaves it to the system, which sizes it as needed "
-                + "(Kafka's is 102400).")
+            does: "SO_RCVBUF of connections. -1 lets the kernel tune it.")
         add(
             "socket.listen.backlog.size", .int, "2147483647", .atLeast(1),
-            does: "How many connections the system may hold before they are accepted; our default is as many as it "
-                + "allows (net.core.somaxconn). Kafka's, 50, makes a burst of them wait for a second.")
+            does: "Length of the accept queue, capped by net.core.somaxconn. A short queue delays bursts of connections.")
         add(
             "max.connections", .int, "2147483647", .atLeast(0), reach: .clusterWide, .atStart, ofListeners: true,
-            does: "How many connections the broker has at once.")
+            does: "Maximum number of Kafka and ZooKeeper protocol connections. The file descriptor limit also caps it.")
         add(
             "max.connections.per.ip", .int, "2147483647", .atLeast(0), reach: .clusterWide, .atStart,
-            does: "How many connections one address has at once.")
+            does: "Maximum number of Kafka protocol connections from one IP address.")
         add(
             "max.connections.per.ip.overrides", .string, "", .any, reach: .clusterWide, .atStart,
-            does: "Other limits for some addresses: address:count, separated by commas.")
+            does: "Exceptions to max.connections.per.ip, as a list of ip:count. Host names are not resolved.")
         add(
             "max.connection.creation.rate", .int, "2147483647", .atLeast(0), reach: .clusterWide, .later, ofListeners: true,
-            does: "How many connections may be opened in a second.")
+            does: "Maximum number of new connections per second.")
         add(
             "connections.max.idle.ms", .long, "600000", .any,
-            does: "After how long without a request a connection is closed; negative is never.")
+            does: "Close a connection that has been idle this long. A negative value means one year, the maximum.")
         add(
             "connection.failed.authentication.delay.ms", .int, "100", .atLeast(0), .low, .later,
-            does: "How long a connection that failed to authenticate is kept waiting before it is closed.")
+            does: "Delay before closing a connection that failed to authenticate.")
         add(
             "fetch.max.bytes", .int, "57671680", .atLeast(1024),
-            does: "The most bytes one fetch is answered with.")
+            does: "Limit on the record bytes in one Fetch response. A larger first batch is still returned.")
         add(
             "max.incremental.fetch.session.cache.slots", .int, "1000", .atLeast(0),
-            does: "How many fetch sessions are remembered (KIP-227).")
+            does: "Number of cached fetch sessions (KIP-227), divided evenly among the event loops.")
         add(
             "max.request.partition.size.limit", .int, "2000", .atLeast(1),
-            does: "How many partitions one description lists.")
+            does: "Maximum number of partitions in one DescribeTopicPartitions response.")
     }
 
     /// Of Kafka's workings, without a counterpart here yet or for good.
     mutating func addBrokerLater() {
         addLater([
-            .init(.long, "server.max.startup.time.ms", "9223372036854775807", .atLeast(0), "How long a start may take."),
-            .init(.int, "controller.quota.window.num", "11", .atLeast(1), "Windows kept for admin quotas."),
-            .init(.int, "controller.quota.window.size.seconds", "1", .atLeast(1), "The span of such a window."),
-            .init(.int, "quota.window.num", "11", .atLeast(1), "Windows kept for client quotas."),
-            .init(.int, "quota.window.size.seconds", "1", .atLeast(1), "The span of such a window."),
-            .init(.class, "client.quota.callback.class", nil, "A class that sets quotas; none here."),
-            .init(.int, "metrics.num.samples", "2", .atLeast(1), "Samples kept by Kafka's metrics."),
-            .init(.long, "metrics.sample.window.ms", "30000", .atLeast(1), "The span of a sample."),
+            .init(.long, "server.max.startup.time.ms", "9223372036854775807", .atLeast(0), "Time limit for broker startup."),
+            .init(
+                .int, "controller.quota.window.num", "11", .atLeast(1),
+                "Number of sample windows for controller mutation quotas."),
+            .init(
+                .int, "controller.quota.window.size.seconds", "1", .atLeast(1),
+                "Length of a sample window for controller mutation quotas."),
+            .init(.int, "quota.window.num", "11", .atLeast(1), "Number of sample windows for client quotas."),
+            .init(.int, "quota.window.size.seconds", "1", .atLeast(1), "Length of a sample window for client quotas."),
+            .init(.class, "client.quota.callback.class", nil, "Java class that computes client quotas."),
+            .init(.int, "metrics.num.samples", "2", .atLeast(1), "Number of sample windows for Kafka's metrics."),
+            .init(.long, "metrics.sample.window.ms", "30000", .atLeast(1), "Length of a sample window for Kafka's metrics."),
             .init(
                 .string, "metrics.recording.level", "INFO", .oneOf(["INFO", "DEBUG", "TRACE"]),
-                "How much Kafka's metrics record."),
-            .init(.list, "kafka.metrics.reporters", "", "Classes that carry metrics away; here they are served over HTTP."),
-            .init(.int, "kafka.metrics.polling.interval.secs", "10", .atLeast(1), "How often such classes look."),
-            .init(.int, "telemetry.max.bytes", "1048576", .atLeast(1), "The largest telemetry of a client."),
-            .init(.int, "controller.socket.timeout.ms", "30000", "How long brokers wait for the controller."),
-            .init(.long, "socket.connection.setup.timeout.ms", "10000", "How long a connection among brokers may take at first."),
-            .init(.long, "socket.connection.setup.timeout.max.ms", "30000", "How long it may take after several failures."),
+                "Level of detail of Kafka's metrics."),
+            .init(
+                .list, "kafka.metrics.reporters", "",
+                "Java classes that export metrics. Needletail serves metrics on http.listener."),
+            .init(
+                .int, "kafka.metrics.polling.interval.secs", "10", .atLeast(1),
+                "Polling interval of kafka.metrics.reporters."),
+            .init(.int, "telemetry.max.bytes", "1048576", .atLeast(1), "Maximum size of a client's telemetry push."),
+            .init(.int, "controller.socket.timeout.ms", "30000", "Socket timeout between brokers and the controller."),
+            .init(.long, "socket.connection.setup.timeout.ms", "10000", "Initial timeout for connecting to another broker."),
+            .init(
+                .long, "socket.connection.setup.timeout.max.ms", "30000",
+                "Timeout for connecting to another broker after repeated failures."),
         ])
         // Where requests wait in Kafka, what is over is swept out after so many others.
         for (place, count) in [("producer", 1000), ("fetch", 1000), ("share.fetch", 1000), ("delete.records", 1)] {
             addLater([
                 .init(
                     .int, "\(place).purgatory.purge.interval.requests", String(count),
-                    "How often Kafka forgets requests that no longer wait; here at once.")
+                    "How often Kafka purges completed delayed requests. Needletail removes them immediately.")
             ])
         }
         addLater(
-            [.init(.list, "config.providers", "", "Classes that bring values from elsewhere; none here.")],
+            [.init(.list, "config.providers", "", "Java classes that supply property values from external sources.")],
             reach: .clusterWide)
     }
 }

@@ -8,96 +8,122 @@ extension ConfigCatalogue {
 
     private mutating func addOffsets() {
         addLines(.now, [
-            .init(.int, "offsets.topic.num.partitions", "50", .atLeast(1), "Partitions of the offsets topic."),
+            .init(
+                .int, "offsets.topic.num.partitions", "50", .atLeast(1),
+                "Partition count of __consumer_offsets. It cannot change once the topic exists."),
             .init(
                 .short, "offsets.topic.replication.factor", "3", .atLeast(1),
-                "Replicas of the offsets topic; as many as there are brokers when it is made, if those are fewer."),
+                "Replication factor of __consumer_offsets. With too few brokers, the topic gains replicas as brokers join."),
             .init(
-                .int, "offsets.topic.segment.bytes", "104857600", .atLeast(1_048_576), "segment.bytes of the offsets topic."),
-            .init(.int, "offsets.retention.minutes", "10080", .atLeast(1), "How long an empty group's offsets are kept."),
-            .init(.long, "offsets.retention.check.interval.ms", "600000", .atLeast(1), "How often that is looked after."),
-            .init(.int, "offset.metadata.max.bytes", "4096", "The most a client may note beside an offset."),
+                .int, "offsets.topic.segment.bytes", "104857600", .atLeast(1_048_576),
+                "segment.bytes of __consumer_offsets, applied when the topic is created."),
+            .init(
+                .int, "offsets.retention.minutes", "10080", .atLeast(1),
+                "How long the committed offsets of a group without members are kept."),
+            .init(
+                .long, "offsets.retention.check.interval.ms", "600000", .atLeast(1),
+                "Interval between checks for expired offsets."),
+            .init(.int, "offset.metadata.max.bytes", "4096", "Maximum size of the metadata string in an offset commit."),
             .init(
                 .long, "offsets.memory.max.bytes", "536870912", .atLeast(1 << 20),
-                "What the offsets of all groups that a broker coordinates may take in memory, at some 200 bytes each. "
-                    + "From three quarters on new groups are refused, with COORDINATOR_NOT_AVAILABLE; groups that go on as before never are. Kafka has no such bound."),
+                """
+                Memory for committed offsets on this broker, about 200 bytes each. New groups get \
+                COORDINATOR_NOT_AVAILABLE from 75%, and new offsets from 100%. Existing offsets can still be \
+                updated. Needletail only.
+                """),
         ])
         addLater([
-            .init(.int, "offsets.topic.compression.codec", "0", .range(0, 4), "The codec of the offsets topic: 0 is none."),
-            .init(.int, "offsets.load.buffer.size", "5242880", .atLeast(1), "Memory for reading the offsets topic."),
-            .init(.int, "offsets.commit.timeout.ms", "5000", .atLeast(1), "How long a commit waits for the replicas."),
+            .init(
+                .int, "offsets.topic.compression.codec", "0", .range(0, 4),
+                "Compression codec of __consumer_offsets. 0 means none."),
+            .init(.int, "offsets.load.buffer.size", "5242880", .atLeast(1), "Read buffer for loading __consumer_offsets."),
+            .init(
+                .int, "offsets.commit.timeout.ms", "5000", .atLeast(1),
+                "How long an offset commit waits for replication."),
         ])
     }
 
     private mutating func addTransactions() {
         addLines(.now, [
-            .init(.int, "transaction.max.timeout.ms", "900000", .atLeast(1), "The longest transaction."),
+            .init(
+                .int, "transaction.max.timeout.ms", "900000", .atLeast(1),
+                "Highest transaction.timeout.ms that a producer may request."),
             .init(
                 .int, "transactional.id.expiration.ms", "604800000", .atLeast(1),
-                "How long an unused transactional id is kept."),
+                "How long the coordinator keeps an unused transactional id."),
             .init(
-                .int, "transaction.state.log.num.partitions", "50", .atLeast(1), "Partitions of the transaction topic."),
+                .int, "transaction.state.log.num.partitions", "50", .atLeast(1),
+                "Partition count of __transaction_state. It cannot change once the topic exists."),
             .init(
                 .short, "transaction.state.log.replication.factor", "3", .atLeast(1),
-                "Replicas of the transaction topic; as many as there are brokers when it is made, if those are fewer."),
+                "Replication factor of __transaction_state. With too few brokers, the topic gains replicas as brokers join."),
             .init(
-                .int, "transaction.state.log.min.isr", "2", .atLeast(1), "min.insync.replicas of the transaction topic."),
+                .int, "transaction.state.log.min.isr", "2", .atLeast(1),
+                "min.insync.replicas of __transaction_state, applied when the topic is created."),
             .init(
                 .int, "transaction.state.log.segment.bytes", "104857600", .atLeast(1_048_576),
-                "segment.bytes of the transaction topic."),
+                "segment.bytes of __transaction_state, applied when the topic is created."),
         ])
         addLines(.now, reach: .clusterWide, [
             .init(
                 .boolean, "transaction.partition.verification.enable", "true",
-                "Whether a partition checks with the coordinator that a transaction covers it.")
+                """
+                Before appending transactional records, check with the coordinator that the partition is in \
+                the transaction.
+                """)
         ])
         addLater([
             .init(
                 .int, "transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000", .atLeast(1),
-                "How often Kafka looks for late transactions. Here each is ended when its time is over."),
+                "Interval of Kafka's scan for timed-out transactions. Needletail aborts each at its deadline."),
             .init(
                 .int, "transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", .atLeast(1),
-                "How often Kafka looks for unused ids. Here each is removed when its time is over."),
+                "Interval of Kafka's scan for expired transactional ids. Needletail removes each at its deadline."),
             .init(
                 .int, "transaction.state.log.load.buffer.size", "5242880", .atLeast(1),
-                "Memory for reading the transaction topic."),
+                "Read buffer for loading __transaction_state."),
             .init(
                 .boolean, "transaction.two.phase.commit.enable", "false",
-                "Whether producers may leave transactions open without a time limit (KIP-939)."),
+                "Allow two-phase commit, in which transactions do not time out (KIP-939)."),
             .init(
                 .int, "add.partitions.to.txn.retry.backoff.ms", "20", .atLeast(1),
-                "The pause before a partition is added to a transaction again."),
+                "Delay between attempts to add a partition to a transaction."),
             .init(
-                .int, "add.partitions.to.txn.retry.backoff.max.ms", "100", .atLeast(0), "How long that is tried at most."),
+                .int, "add.partitions.to.txn.retry.backoff.max.ms", "100", .atLeast(0),
+                "Time limit for attempts to add a partition to a transaction."),
         ])
     }
 
     private mutating func addShareCoordinator() {
         let topic = "share.coordinator.state.topic"
         addLater([
-            .init(.int, "\(topic).num.partitions", "50", .atLeast(1), "Partitions of the share state topic."),
-            .init(.short, "\(topic).replication.factor", "3", .atLeast(1), "Replicas of the share state topic."),
-            .init(.short, "\(topic).min.isr", "2", .atLeast(1), "min.insync.replicas of the share state topic."),
+            .init(.int, "\(topic).num.partitions", "50", .atLeast(1), "Partition count of __share_group_state."),
+            .init(.short, "\(topic).replication.factor", "3", .atLeast(1), "Replication factor of __share_group_state."),
+            .init(.short, "\(topic).min.isr", "2", .atLeast(1), "min.insync.replicas of __share_group_state."),
             .init(
-                .int, "\(topic).segment.bytes", "104857600", .atLeast(1_048_576), "segment.bytes of the share state topic."),
-            .init(.int, "\(topic).compression.codec", "0", .range(0, 4), "The codec of the share state topic: 0 is none."),
+                .int, "\(topic).segment.bytes", "104857600", .atLeast(1_048_576), "segment.bytes of __share_group_state."),
+            .init(
+                .int, "\(topic).compression.codec", "0", .range(0, 4),
+                "Compression codec of __share_group_state. 0 means none."),
             .init(
                 .int, "share.coordinator.append.linger.ms", "-1", .atLeast(-1),
-                "How long the coordinator gathers records; -1 adapts to the load."),
+                "How long the share coordinator batches writes. -1 adapts to the load."),
             .init(
-                .int, "share.coordinator.load.buffer.size", "5242880", .atLeast(1), "Memory for reading the share state topic."),
+                .int, "share.coordinator.load.buffer.size", "5242880", .atLeast(1),
+                "Read buffer for loading __share_group_state."),
             .init(
                 .int, "share.coordinator.snapshot.update.records.per.snapshot", "500", .range(0, 500),
-                "How many changes are written before the whole state is."),
-            .init(.int, "share.coordinator.threads", "1", .atLeast(1), "Threads of Kafka's coordinator; not used here."),
+                "Number of share state updates between snapshots."),
+            .init(.int, "share.coordinator.threads", "1", .atLeast(1), "Number of share coordinator threads."),
             .init(
-                .int, "share.coordinator.write.timeout.ms", "5000", .atLeast(1), "How long a write waits for the replicas."),
+                .int, "share.coordinator.write.timeout.ms", "5000", .atLeast(1),
+                "How long a share state write waits for replication."),
         ])
         addLater(
             [
                 .init(
                     .int, "share.coordinator.cached.buffer.max.bytes", "1048588", .atLeast(524_288),
-                    "The largest buffer that the coordinator keeps for its next write.")
+                    "Largest write buffer that the share coordinator reuses.")
             ], reach: .clusterWide)
     }
 }

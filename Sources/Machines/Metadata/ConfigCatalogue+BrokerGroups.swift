@@ -2,28 +2,35 @@
 extension ConfigCatalogue {
     mutating func addBrokerGroups() {
         addLines(.now, [
-            .init(.int, "group.min.session.timeout.ms", "6000", "The shortest session a member may ask for."),
-            .init(.int, "group.max.session.timeout.ms", "1800000", "The longest session a member may ask for."),
-            .init(.int, "group.initial.rebalance.delay.ms", "3000", "How long a new group waits for more members."),
-            .init(.int, "group.max.size", "2147483647", .atLeast(1), "How many members a group may have."),
+            .init(
+                .int, "group.min.session.timeout.ms", "6000",
+                "Lowest session timeout that a classic group member may request."),
+            .init(
+                .int, "group.max.session.timeout.ms", "1800000",
+                "Highest session timeout that a classic group member may request."),
+            .init(
+                .int, "group.initial.rebalance.delay.ms", "3000",
+                "How long an empty classic group waits for more members before its first rebalance."),
+            .init(.int, "group.max.size", "2147483647", .atLeast(1), "Maximum number of members in a classic group."),
         ])
         addLater([
             .init(
                 .list, "group.coordinator.rebalance.protocols", "classic,consumer,streams",
-                .listOf(["consumer", "classic", "share", "streams"]), "Which kinds of groups are served."),
-            .init(.int, "group.coordinator.threads", "4", .atLeast(1), "Threads of Kafka's coordinator; not used here."),
+                .listOf(["consumer", "classic", "share", "streams"]),
+                "Enabled group protocols. Needletail serves classic and consumer."),
+            .init(.int, "group.coordinator.threads", "4", .atLeast(1), "Number of group coordinator threads."),
             .init(
                 .int, "group.coordinator.background.threads", "2", .atLeast(1),
-                "Threads for the coordinator's longer work; not used here."),
+                "Number of threads for the group coordinator's background work."),
             .init(
                 .int, "group.coordinator.append.linger.ms", "-1", .atLeast(-1),
-                "How long the coordinator gathers records; -1 adapts to the load."),
+                "How long the group coordinator batches writes. -1 adapts to the load."),
         ])
         addLater(
             [
                 .init(
                     .int, "group.coordinator.cached.buffer.max.bytes", "1048588", .atLeast(524_288),
-                    "The largest buffer that the coordinator keeps for its next write.")
+                    "Largest write buffer that the group coordinator reuses.")
             ], reach: .clusterWide)
         addConsumerGroups()
         addShareGroups()
@@ -36,17 +43,23 @@ extension ConfigCatalogue {
         addLines(.now, [
             .init(
                 .list, "group.consumer.assignors", "uniform,range", .nonEmpty,
-                "How partitions are dealt out; the first is for members that do not say."),
+                "Server-side assignors that members may choose: uniform, range or both. The first is the default."),
             .init(
                 .int, "group.consumer.heartbeat.least.interval.ms", "500", .atLeast(1),
-                "How often members are heard of while there are few of them, or their partitions change hands; with more of them it becomes "
-                    + "group.consumer.heartbeat.interval.ms. Kafka has the latter only, and its partitions change hands after five to ten seconds."),
+                """
+                Heartbeat interval while the coordinator has few members, which speeds up rebalances. It \
+                grows with the member count up to group.consumer.heartbeat.interval.ms. Needletail only.
+                """),
             .init(
                 .string, "group.consumer.migration.policy", "bidirectional",
                 .oneOf(["disabled", "downgrade", "upgrade", "bidirectional"]),
-                "Between which kinds a group may change while it runs."),
+                """
+                Whether a group with members may convert from the classic to the consumer protocol \
+                (upgrade), back (downgrade), or both.
+                """),
             .init(
-                .int, "group.consumer.max.size", "2147483647", .atLeast(1), "How many members a consumer group may have."),
+                .int, "group.consumer.max.size", "2147483647", .atLeast(1),
+                "Maximum number of members in a consumer protocol group."),
         ])
     }
 
@@ -54,31 +67,38 @@ extension ConfigCatalogue {
         addAssignments("share")
         addSessions("share")
         addLater([
-            .init(.list, "group.share.assignors", "simple", .nonEmpty, "How partitions are dealt out."),
-            .init(.int, "group.share.max.size", "200", .range(1, 1000), "How many members a share group may have."),
+            .init(.list, "group.share.assignors", "simple", .nonEmpty, "Server-side assignors for share groups."),
+            .init(.int, "group.share.max.size", "200", .range(1, 1000), "Maximum number of members in a share group."),
             .init(
-                .int, "group.share.max.share.sessions", "2000", .atLeast(1), "How many share sessions the broker remembers."),
-            .init(.int, "group.share.delivery.count.limit", "5", .range(2, 10), "How often a record is tried."),
-            .init(.int, "group.share.min.delivery.count.limit", "2", .range(2, 5), "The least a group may set for that."),
-            .init(.int, "group.share.max.delivery.count.limit", "10", .range(5, 25), "The most a group may set for that."),
+                .int, "group.share.max.share.sessions", "2000", .atLeast(1),
+                "Maximum number of share sessions on a broker."),
+            .init(
+                .int, "group.share.delivery.count.limit", "5", .range(2, 10),
+                "Maximum delivery attempts per record in a share group."),
+            .init(
+                .int, "group.share.min.delivery.count.limit", "2", .range(2, 5),
+                "Lowest delivery count limit that a share group may set."),
+            .init(
+                .int, "group.share.max.delivery.count.limit", "10", .range(5, 25),
+                "Highest delivery count limit that a share group may set."),
             .init(
                 .int, "group.share.record.lock.duration.ms", "30000", .range(1000, 3_600_000),
-                "How long a record is held for a consumer."),
+                "How long a share consumer holds the lock on a record."),
             .init(
                 .int, "group.share.min.record.lock.duration.ms", "15000", .range(1000, 30_000),
-                "The least a group may set for that."),
+                "Lowest share.record.lock.duration.ms that a group may set."),
             .init(
                 .int, "group.share.max.record.lock.duration.ms", "60000", .range(30_000, 3_600_000),
-                "The most a group may set for that."),
+                "Highest share.record.lock.duration.ms that a group may set."),
             .init(
                 .int, "group.share.partition.max.record.locks", "2000", .range(100, 10_000),
-                "How many records of a partition are held at once."),
+                "Maximum number of locked records per partition in a share group."),
             .init(
                 .int, "group.share.min.partition.max.record.locks", "100", .range(100, 2000),
-                "The least a group may set for that."),
+                "Lowest limit on locked records that a share group may set."),
             .init(
                 .int, "group.share.max.partition.max.record.locks", "4000", .range(2000, 10_000),
-                "The most a group may set for that."),
+                "Highest limit on locked records that a share group may set."),
         ])
     }
 
@@ -88,10 +108,14 @@ extension ConfigCatalogue {
         addLater([
             .init(
                 .int, "group.streams.initial.rebalance.delay.ms", "3000", .atLeast(0),
-                "How long a new group waits for more members."),
-            .init(.int, "group.streams.max.size", "2147483647", .atLeast(1), "How many members a streams group may have."),
-            .init(.int, "group.streams.num.standby.replicas", "0", .atLeast(0), "How many standbys each task has."),
-            .init(.int, "group.streams.max.standby.replicas", "2", .atLeast(0), "The most a group may set for that."),
+                "How long a new streams group waits for more members."),
+            .init(
+                .int, "group.streams.max.size", "2147483647", .atLeast(1),
+                "Maximum number of members in a streams group."),
+            .init(.int, "group.streams.num.standby.replicas", "0", .atLeast(0), "Number of standby replicas per task."),
+            .init(
+                .int, "group.streams.max.standby.replicas", "2", .atLeast(0),
+                "Highest streams.num.standby.replicas that a group may set."),
         ])
     }
 
@@ -99,34 +123,46 @@ extension ConfigCatalogue {
     private mutating func addAssignments(_ kind: String, _ effect: ConfigDefinition.Effect = .later) {
         addLines(effect, reach: .clusterWide, [
             .init(
-                .int, "group.\(kind).assignment.interval.ms", "1000", .atLeast(0), "The least time between two assignments of a group.")
+                .int, "group.\(kind).assignment.interval.ms", "1000", .atLeast(0),
+                "Default for a group's \(kind).assignment.interval.ms.")
         ])
         addLater(
             [
                 .init(
                     .boolean, "group.\(kind).assignor.offload.enable", "true",
-                    "Whether assignments are worked out beside the coordinator's own work."),
+                    "Compute assignments on a background thread."),
             ], reach: .clusterWide)
         addLines(effect, [
             .init(
-                .int, "group.\(kind).min.assignment.interval.ms", "0", .atLeast(0), "The least a group may set for that."),
+                .int, "group.\(kind).min.assignment.interval.ms", "0", .atLeast(0),
+                "Lowest \(kind).assignment.interval.ms that a group may set."),
             .init(
-                .int, "group.\(kind).max.assignment.interval.ms", "15000", .atLeast(0), "The most a group may set for that."),
+                .int, "group.\(kind).max.assignment.interval.ms", "15000", .atLeast(0),
+                "Highest \(kind).assignment.interval.ms that a group may set."),
         ])
     }
 
     /// When a member of a kind of group is heard of, and when it is out.
     private mutating func addSessions(_ kind: String, _ effect: ConfigDefinition.Effect = .later) {
         addLines(effect, [
-            .init(.int, "group.\(kind).session.timeout.ms", "45000", .atLeast(1), "When a silent member is out."),
             .init(
-                .int, "group.\(kind).min.session.timeout.ms", "45000", .atLeast(1), "The least a group may set for that."),
-            .init(.int, "group.\(kind).max.session.timeout.ms", "60000", .atLeast(1), "The most a group may set for that."),
-            .init(.int, "group.\(kind).heartbeat.interval.ms", "5000", .atLeast(1), "How often a member is heard of."),
+                .int, "group.\(kind).session.timeout.ms", "45000", .atLeast(1),
+                "Default for a group's \(kind).session.timeout.ms."),
             .init(
-                .int, "group.\(kind).min.heartbeat.interval.ms", "5000", .atLeast(1), "The least a group may set for that."),
+                .int, "group.\(kind).min.session.timeout.ms", "45000", .atLeast(1),
+                "Lowest \(kind).session.timeout.ms that a group may set."),
             .init(
-                .int, "group.\(kind).max.heartbeat.interval.ms", "15000", .atLeast(1), "The most a group may set for that."),
+                .int, "group.\(kind).max.session.timeout.ms", "60000", .atLeast(1),
+                "Highest \(kind).session.timeout.ms that a group may set."),
+            .init(
+                .int, "group.\(kind).heartbeat.interval.ms", "5000", .atLeast(1),
+                "Default for a group's \(kind).heartbeat.interval.ms."),
+            .init(
+                .int, "group.\(kind).min.heartbeat.interval.ms", "5000", .atLeast(1),
+                "Lowest \(kind).heartbeat.interval.ms that a group may set."),
+            .init(
+                .int, "group.\(kind).max.heartbeat.interval.ms", "15000", .atLeast(1),
+                "Highest \(kind).heartbeat.interval.ms that a group may set."),
         ])
     }
 }

@@ -5,62 +5,67 @@ extension ConfigCatalogue {
     mutating func addBrokerReplication() {
         add(
             "min.insync.replicas", .int, "1", .atLeast(1), .high, reach: .clusterWide,
-            does: "The default of the topics' min.insync.replicas. A new cluster takes it over as its own, the same for all "
-                + "brokers; from then on it is changed there, while brokers run.")
+            does: """
+                Default for a topic's min.insync.replicas. The file's value only initializes a new cluster; \
+                after that, change the dynamic cluster default.
+                """)
         add(
             "unclean.leader.election.enable", .boolean, "false", .any, .high, reach: .clusterWide,
-            does: "The default of the topics' unclean.leader.election.enable.")
+            does: "Default for a topic's unclean.leader.election.enable.")
         add(
             "unclean.leader.election.interval.ms", .long, "300000", .atLeast(1), .high, .later,
-            does: "How often partitions without a leader are looked for.")
+            does: "Interval of Kafka's scan for leaderless partitions.")
         add(
             "replica.lag.time.max.ms", .long, "30000", .any, .high,
-            does: "After how long a follower that has not caught up is out of sync.")
+            does: "A follower that has not caught up for this long is removed from the ISR.")
         add(
             "replica.fetch.min.bytes", .int, "1", .any, .high, .later,
-            does: "What a follower's fetch waits for.")
+            does: "Number of bytes that a follower's fetch waits for.")
         add(
             "replica.fetch.wait.max.ms", .int, "500", .any, .high, .later,
-            does: "How long a follower's fetch waits.")
+            does: "How long a follower's fetch waits for data.")
         add(
             "replica.fetch.max.bytes", .int, "1048576", .atLeast(0), .medium, .later,
-            does: "What a follower asks of one partition at once.")
+            does: "Maximum bytes per partition in a follower's fetch.")
         add(
             "replica.fetch.response.max.bytes", .int, "10485760", .atLeast(0), .medium, .later,
-            does: "What a follower asks for at once.")
+            does: "Maximum total bytes in a follower's fetch.")
         add(
             "replica.fetch.backoff.ms", .int, "1000", .atLeast(0), .medium, .later,
-            does: "The pause after a follower's fetch that failed.")
+            does: "Delay before a follower retries a failed fetch.")
         add(
             "replica.socket.timeout.ms", .int, "30000", .any, .high, .later,
-            does: "How long a follower waits for an answer.")
+            does: "How long a follower waits for a response.")
         add(
             "replica.socket.receive.buffer.bytes", .int, "65536", .any, .high, .later,
-            does: "SO_RCVBUF of followers.")
+            does: "SO_RCVBUF of replication connections.")
         add(
             "replica.high.watermark.checkpoint.interval.ms", .long, "5000", .any, .high,
-            does: "How often it is written down how far partitions are committed.")
+            does: "Interval between high watermark checkpoints, capped at half of replica.lag.time.max.ms.")
         add(
             "replica.selector.class", .string, nil, .any, .medium,
-            does: "Which replica a consumer reads from (KIP-392).")
+            does: """
+                A value ending in RackAwareReplicaSelector lets consumers fetch from a follower in their \
+                rack (KIP-392). Other values are ignored.
+                """)
         add(
             "num.replica.fetchers", .int, "1", .any, .high, reach: .clusterWide, .later,
-            does: "Connections to each leader that followers fetch by.")
+            does: "Number of Kafka's fetcher threads per leader.")
         add(
             "num.replica.alter.log.dirs.threads", .int, nil, .any, .high, .later,
-            does: "Threads that move replicas between directories.")
+            does: "Number of threads that move replicas between log directories.")
         add(
             "auto.leader.rebalance.enable", .boolean, "true", .any, .high,
-            does: "Whether preferred leaders are put back by and by.")
+            does: "Periodically move leadership back to preferred replicas.")
         add(
             "leader.imbalance.check.interval.seconds", .long, "300", .atLeast(1), .high,
-            does: "How often that is looked after.")
+            does: "Interval between automatic preferred leader elections.")
         add(
             "leader.imbalance.per.broker.percentage", .int, "10", .any, .high, .later,
-            does: "How much of a broker's leadership may lie elsewhere.")
+            does: "Leader imbalance that triggers a preferred leader election.")
         add(
             "controlled.shutdown.enable", .boolean, "true", .any, .medium, .later,
-            does: "Whether leadership moves away before a broker stops.")
+            does: "Hand over leadership before stopping. Needletail always does.")
         for side in ["leader", "follower", "alter.log.dirs"] {
             let name =
                 side == "alter.log.dirs" ? "replica.alter.log.dirs.io" : "\(side).replication.throttled"
@@ -70,22 +75,26 @@ extension ConfigCatalogue {
                 does: Self.throttleText(side))
         }
         addLater([
-            .init(.int, "replication.quota.window.num", "11", .atLeast(1), "Windows kept for replication quotas."),
-            .init(.int, "replication.quota.window.size.seconds", "1", .atLeast(1), "The span of such a window."),
+            .init(
+                .int, "replication.quota.window.num", "11", .atLeast(1),
+                "Number of sample windows for replication throttles."),
+            .init(
+                .int, "replication.quota.window.size.seconds", "1", .atLeast(1),
+                "Length of a sample window for replication throttles."),
             .init(
                 .int, "alter.log.dirs.replication.quota.window.num", "11", .atLeast(1),
-                "Windows kept for quotas of moves between directories."),
+                "Number of sample windows for throttling moves between log directories."),
             .init(
                 .int, "alter.log.dirs.replication.quota.window.size.seconds", "1", .atLeast(1),
-                "The span of such a window."),
+                "Length of a sample window for throttling moves between log directories."),
         ])
     }
 
     private static func throttleText(_ side: String) -> String {
         switch side {
-        case "leader": "How many bytes a second a leader sends to replicas that are not in sync, of topics that say so."
-        case "follower": "How many bytes a second a replica copies that is not in sync, of topics that say so."
-        default: "How many bytes a second replicas move between log directories."
+        case "leader": "Bytes per second that this broker sends to followers outside the ISR, for throttled replicas."
+        case "follower": "Bytes per second that this broker fetches for its throttled replicas outside the ISR."
+        default: "Bytes per second for moving replicas between this broker's log directories."
         }
     }
 }

@@ -3,9 +3,9 @@ extension ConfigCatalogue {
     mutating func addClientMetrics() {
         addLater(
             [
-                .init(.int, "interval.ms", "300000", "How often a client sends them, in milliseconds: 100 to 3600000."),
-                .init(.list, "metrics", "", "Beginnings of the metrics' names, separated by commas; * for all."),
-                .init(.list, "match", "", "Which clients: what=expression, separated by commas; empty for all."),
+                .init(.int, "interval.ms", "300000", "Interval between a client's metric pushes, from 100 to 3600000."),
+                .init(.list, "metrics", "", "Prefixes of the metric names to collect, or * for all."),
+                .init(.list, "match", "", "Clients to collect from, as a list of attribute=regex. Empty matches all."),
             ], reach: .clusterWide)
     }
 

@@ -25,158 +25,160 @@ extension ConfigCatalogue {
         addTopic(
             "cleanup.policy", .list, "delete", .listOf(["compact", "delete"]),
             from: [.init("log.cleanup.policy")],
-            does:
-                "How old data goes: 'delete' by age and size, 'compact' by key, both, or nothing to keep all for ever."
-        )
+            does: """
+                'delete' removes old segments by age and size; 'compact' keeps the latest record per key. An \
+                empty list keeps everything.
+                """)
         addTopic(
             "retention.ms", .long, "604800000", .atLeast(-1),
             from: [
                 .init("log.retention.ms"), .init("log.retention.minutes", factor: 60_000),
                 .init("log.retention.hours", factor: 3_600_000),
-            ], does: "How long records are kept under the policy 'delete', in milliseconds; -1 is for ever.")
+            ], does: "With the delete policy, remove a segment once its newest record is this old. -1 means no limit.")
         addTopic(
             "retention.bytes", .long, "-1", .atLeast(-1), from: [.init("log.retention.bytes")],
-            does:
-                "How large a partition may grow before its oldest segments are deleted; -1 is without limit.")
+            does: "With the delete policy, remove a partition's oldest segments down to this size. -1 means no limit.")
         addTopic(
             "file.delete.delay.ms", .long, "60000", .atLeast(0), from: [.init("log.segment.delete.delay.ms")],
-            does: "How long a deleted file stays on disk, for readers that are still in it.")
+            does: "How long a deleted segment stays on disk, so that reads in progress can finish.")
         addTopic(
             "delete.retention.ms", .long, "86400000", .atLeast(0), .medium,
             from: [.init("log.cleaner.delete.retention.ms")],
-            does: "How long a compacted topic keeps the marks of deleted keys.")
+            does: "How long a tombstone or unused transaction marker stays after its first compaction.")
     }
 
     private mutating func addTopicSegments() {
         addTopic(
             "segment.bytes", .int, "1073741824", .atLeast(1_048_576), from: [.init("log.segment.bytes")],
-            does: "How large a segment file grows before the next one begins; at least 1 MiB.")
+            does: "Roll a new segment when the active one reaches this size.")
         addTopic(
             "segment.ms", .long, "604800000", .atLeast(1),
             from: [.init("log.roll.ms"), .init("log.roll.hours", factor: 3_600_000)],
-            does: "How old a segment grows before the next one begins, full or not.")
+            does: "Roll a new segment when the active one reaches this age.")
         addTopic(
             "segment.jitter.ms", .long, "0", .atLeast(0),
             from: [.init("log.roll.jitter.ms"), .init("log.roll.jitter.hours", factor: 3_600_000)],
-            does:
-                "By how much, at most and by chance, segment.ms is shortened, so that segments do not all end at once."
-        )
+            does: "Shorten segment.ms by a random time up to this, so that partitions do not all roll together.")
         addTopic(
             "segment.index.bytes", .int, "10485760", .atLeast(4), from: [.init("log.index.size.max.bytes")],
-            does: "How large an index file may grow before its segment ends.")
+            does: "Roll a new segment when an index of the active one reaches this size.")
         addTopic(
             "index.interval.bytes", .int, "4096", .atLeast(0), from: [.init("log.index.interval.bytes")],
-            does: "One index entry for so many bytes of log.")
+            does: "Bytes of log between two offset index entries.")
         addTopic(
             "preallocate", .boolean, "false", from: [.init("log.preallocate")],
-            does: "Whether a new segment's file is given all of its space at once.")
+            does: "Reserve segment.bytes of disk space when a new segment is rolled.")
         addTopic(
             "flush.messages", .long, "9223372036854775807", .atLeast(1),
             from: [.init("log.flush.interval.messages")],
-            does: "Sync after so many records, whatever else asks for it.")
+            does: "Start an fsync once this many records are unsynced. acks=all does not depend on it.")
         addTopic(
             "flush.ms", .long, "9223372036854775807", .atLeast(0),
             from: [.init("log.flush.interval.ms"), .init("log.flush.scheduler.interval.ms")],
-            does: "Sync after so many milliseconds, whatever else asks for it.")
+            does: "Start an fsync once a record has been unsynced this long. acks=all does not depend on it.")
         addTopic(
             "write.caching", .boolean, "false", from: [.init("write.caching")],
-            does: "True: acks=all is answered when the in-sync replicas hold the bytes in memory. "
-                + "False: when they hold them on stable storage.")
+            does: """
+                Acknowledge acks=all without waiting for fsync. A power failure of all replicas can then \
+                lose acknowledged records. Needletail only.
+                """)
     }
 
     private mutating func addTopicMessages() {
         addTopic(
             "max.message.bytes", .int, "1048588", .atLeast(0), from: [.init("message.max.bytes")],
-            does: "The largest batch of records, as compressed by the producer.")
+            does: "Maximum size of a record batch, both as received and as stored.")
         addTopic(
             "compression.type", .string, "producer",
             .oneOf(["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
             from: [.init("compression.type")],
-            does: "How batches are stored; 'producer' leaves them as they came.")
+            does: "Codec of stored batches. 'producer' keeps the client's; any other value recompresses batches that differ.")
         addTopic(
             "compression.gzip.level", .int, "-1", .range(-1, 9), from: [.init("compression.gzip.level")],
-            does: "How hard gzip tries when the broker compresses: 1 to 9, or -1 for its own default.")
+            does: "Level for recompressing with gzip. -1 is zlib's default.")
         addTopic(
             "compression.lz4.level", .int, "9", .range(1, 17), from: [.init("compression.lz4.level")],
-            does: "How hard lz4 tries when the broker compresses.")
+            does: "Level for recompressing with lz4. 9 selects the fast compressor, and any other level LZ4 HC.")
         addTopic(
             "compression.zstd.level", .int, "3", .range(-131_072, 22),
             from: [.init("compression.zstd.level")],
-            does: "How hard zstd tries when the broker compresses.")
+            does: "Level for recompressing with zstd.")
         addTopic(
             "message.timestamp.type", .string, "CreateTime", .oneOf(["CreateTime", "LogAppendTime"]),
             from: [.init("log.message.timestamp.type")],
-            does: "Whose time a record carries: the producer's, or that of the append.")
+            does: "Whether records carry the producer's timestamp or the broker's append time.")
         addTopic(
             "message.timestamp.before.max.ms", .long, "9223372036854775807", .atLeast(0),
             from: [.init("log.message.timestamp.before.max.ms")],
-            does: "How far a producer's time may lie behind the broker's.")
+            does: "With CreateTime, reject records whose timestamp is more than this far in the past.")
         addTopic(
             "message.timestamp.after.max.ms", .long, "3600000", .atLeast(0),
             from: [.init("log.message.timestamp.after.max.ms")],
-            does: "How far a producer's time may lie ahead of the broker's.")
+            does: "With CreateTime, reject records whose timestamp is more than this far in the future.")
     }
 
     private mutating func addTopicCompaction() {
         addTopic(
             "min.cleanable.dirty.ratio", .double, "0.5", .doubleRange(0, 1), .medium,
             from: [.init("log.cleaner.min.cleanable.ratio")],
-            does: "Which share of a log must be new since the last compaction before the next one.")
+            does: "Compact a log when this fraction of its closed segments is not yet compacted.")
         addTopic(
             "min.compaction.lag.ms", .long, "0", .atLeast(0), .medium,
             from: [.init("log.cleaner.min.compaction.lag.ms")],
-            does: "For how long a record is safe from compaction.")
+            does: "Records younger than this are not compacted.")
         addTopic(
             "max.compaction.lag.ms", .long, "9223372036854775807", .atLeast(1), .medium,
             from: [.init("log.cleaner.max.compaction.lag.ms")],
-            does: "After how long a record must have met compaction.")
+            does: "Records older than this are compacted whatever the dirty ratio. The active segment is rolled for that.")
     }
 
     private mutating func addTopicReplication() {
         addTopic(
             "min.insync.replicas", .int, "1", .atLeast(1), from: [.init("min.insync.replicas")],
-            does:
-                "How many replicas must hold a record before acks=all is answered and consumers may read it.")
+            does: """
+                Smallest ISR that accepts acks=all writes and advances the high watermark. Capped at the \
+                replication factor.
+                """)
         addTopic(
             "unclean.leader.election.enable", .boolean, "false",
             from: [.init("unclean.leader.election.enable")],
-            does: "Whether a replica that may lack acknowledged records can lead when no other is left.")
+            does: "When no safe replica is available, elect one that may lack acknowledged records. This can lose data.")
         addTopic(
             "leader.replication.throttled.replicas", .list, "", .throttledReplicas, .medium,
-            does: "Replicas slowed down at the leader, as partition:broker, or * for all.")
+            does: "Replicas to which leader.replication.throttled.rate applies.")
         addTopic(
             "follower.replication.throttled.replicas", .list, "", .throttledReplicas, .medium,
-            does: "Replicas slowed down at the follower, as partition:broker, or * for all.")
+            does: "Replicas to which follower.replication.throttled.rate applies.")
         addTopic(
             "errors.deadletterqueue.group.enable", .boolean, "false", .any, .medium, .later,
-            does: "Whether share groups may write what they could not process to this topic.")
+            does: "Allow share groups to use this topic as a dead-letter queue.")
     }
 
     private mutating func addTopicTiers() {
         addTopic(
             "remote.storage.enable", .boolean, "false", .any, .medium, .later,
-            does: "Whether closed segments are copied to remote storage.")
+            does: "Upload closed segments to tiered storage.")
         addTopic(
             "remote.log.copy.disable", .boolean, "false", .any, .medium, .later,
-            does: "Stops copying to remote storage; what is there stays readable.")
+            does: "Stop uploading segments, but keep remote data readable.")
         addTopic(
             "remote.log.delete.on.disable", .boolean, "false", .any, .medium, .later,
-            does: "Whether remote data goes when remote storage is switched off.")
+            does: "Delete remote data when tiered storage is disabled.")
         addTopic(
             "remote.copy.lag.ms", .long, "0", .atLeast(-1), .medium, .later,
             from: [.init("log.remote.copy.lag.ms")],
-            does: "How old a closed segment must be before it is copied to remote storage.")
+            does: "Minimum age of a closed segment before it is uploaded.")
         addTopic(
             "remote.copy.lag.bytes", .long, "-1", .atLeast(-1), .medium, .later,
             from: [.init("log.remote.copy.lag.bytes")],
-            does: "How much log must follow a closed segment before it is copied to remote storage.")
+            does: "Bytes that must follow a closed segment before it is uploaded.")
         addTopic(
             "local.retention.ms", .long, "-2", .atLeast(-2), .medium, .later,
             from: [.init("log.local.retention.ms")],
-            does: "How long segments stay here once they are remote; -2 takes retention.ms.")
+            does: "Local retention time of uploaded segments. -2 means retention.ms.")
         addTopic(
             "local.retention.bytes", .long, "-2", .atLeast(-2), .medium, .later,
             from: [.init("log.local.retention.bytes")],
-            does: "How many bytes stay here once they are remote; -2 takes retention.bytes.")
+            does: "Local retention size of uploaded segments. -2 means retention.bytes.")
     }
 }

@@ -81,8 +81,8 @@ package struct ConfigCatalogue: Sendable {
         switch effect {
         case .now: ""
         case .atStart:
-            " The configuration file's value holds; one set while the broker runs is kept, without effect in this version."
-        case .later: " Accepted and kept, without effect in this version."
+            " A dynamic value is stored but ignored."
+        case .later: " Accepted for compatibility, but without effect in this version."
         }
     }
 

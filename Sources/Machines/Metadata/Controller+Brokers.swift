@@ -18,10 +18,10 @@ extension Controller {
             throw MetadataError(.inconsistentClusterId, "The cluster is not formatted yet.")
         }
         if new.id.value < 0 {
-            throw MetadataError(.invalidRegistration, "Broker id \(new.id) is negative.")
+            throw MetadataError(.invalidRegistration, "Broker id \(new.id) is negative. Set node.id to 0 or higher.")
         }
         if new.endpoints.isEmpty {
-            throw MetadataError(.invalidRegistration, "No listener was given for broker \(new.id).")
+            throw MetadataError(.invalidRegistration, "Broker \(new.id) advertises no listener. Check advertised.listeners.")
         }
         try checkDirectories(of: new)
         try checkFeatures(of: new)
@@ -169,7 +169,7 @@ extension Controller {
         }
         if epoch == .max {
             throw MetadataError(
-                .invalidRegistration, "Broker epoch \(epoch) leaves none for the next broker.")
+                .invalidRegistration, "Broker epoch \(epoch) is too large: the next epoch would overflow.")
         }
         return epoch
     }
@@ -185,11 +185,12 @@ extension Controller {
 
     private func checkDirectories(of new: NewBroker) throws(MetadataError) {
         if let directory = Self.repeated(new.directories).min() {
-            throw MetadataError(.invalidRegistration, "Directory \(directory) was given more than once.")
+            throw MetadataError(
+                .invalidRegistration, "Two log directories have the id \(directory). Remove the copy from log.dirs.")
         }
         let reserved = [ReplicaDirectory.unassigned, ReplicaDirectory.lost, ReplicaDirectory.migrating, ReplicaDirectory.emptied]
         if let directory = new.directories.first(where: reserved.contains) {
-            throw MetadataError(.invalidRegistration, "Directory \(directory) is a reserved id.")
+            throw MetadataError(.invalidRegistration, "Log directory id \(directory) is reserved.")
         }
         for other in image.brokersByID where other.id != new.id {
             if let directory = new.directories.first(where: other.directories.contains) {

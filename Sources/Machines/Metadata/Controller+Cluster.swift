@@ -7,7 +7,7 @@ extension Controller {
         _ clusterID: String, _ features: [(name: String, level: Int16)]
     ) throws(MetadataError) -> MetadataDecision {
         if let id = image.clusterID {
-            throw MetadataError(.invalidRequest, "The cluster is formatted already, with cluster ID \(id).")
+            throw MetadataError(.invalidRequest, "The cluster is already formatted with cluster ID \(id).")
         }
         if clusterID.isEmpty { throw MetadataError(.invalidRequest, "The cluster ID must not be empty.") }
         let levels = features.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
@@ -66,8 +66,8 @@ extension Controller {
             MetadataError(
                 .invalidUpdateVersion, "Invalid update version \(level) for feature \(name). \(why)")
         }
-        if name.isEmpty { throw refuse("A feature's name must not be empty.") }
-        if level < 0 { throw refuse("A level cannot be negative.") }
+        if name.isEmpty { throw refuse("The feature name must not be empty.") }
+        if level < 0 { throw refuse("The level must not be negative.") }
         let isMetadata = name == MetadataVersion.feature
         let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
         if current == level { return MetadataDecision(reply: .done) }

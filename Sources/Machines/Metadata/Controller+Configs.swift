@@ -86,7 +86,7 @@ extension Controller {
             }
         case .brokerLogger:
             throw MetadataError(
-                .invalidRequest, "Log levels cannot be changed through the cluster's metadata.")
+                .invalidRequest, "Log levels cannot be changed dynamically. Restart the broker with --log-level.")
         case .clientMetrics:
             if resource.name.isEmpty {
                 throw MetadataError(.invalidRequest, "Subscription name can't be empty")
@@ -105,7 +105,9 @@ extension Controller {
         if resource.name.utf8.count > Self.inventedNameBytesMax { throw MetadataError(.invalidRequest, "The name is longer than \(Self.inventedNameBytesMax) bytes.") }
         // Each topic has one at most.
         if image.configs.count - image.topics.count >= Self.inventedMax {
-            throw MetadataError(.policyViolation, "There are configurations of \(Self.inventedMax) groups and clients already; delete some.")
+            throw MetadataError(
+                .policyViolation,
+                "At most \(Self.inventedMax) groups and client metrics subscriptions can have configs. Delete unused configs first.")
         }
     }
 

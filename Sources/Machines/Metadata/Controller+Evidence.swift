@@ -63,6 +63,8 @@ extension Controller {
 
     private func require(_ version: MetadataVersion) throws(MetadataError) {
         guard image.metadataVersion < version else { return }
-        throw MetadataError(.unsupportedVersion, "This request needs metadata.version \(version.rawValue).")
+        throw MetadataError(
+            .unsupportedVersion,
+            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize")
     }
 }

@@ -115,7 +115,7 @@ extension PartitionState {
         partitionEpoch = try input.integer(Int32.self)
         let flags = try input.byte()
         guard let recovery = LeaderRecovery(rawValue: flags & ~Self.extendedFlag) else {
-            throw .malformed(at: input.at - 1, "\(flags) is no recovery state")
+            throw .malformed(at: input.at - 1, "\(flags) is not a valid recovery state")
         }
         self.recovery = recovery
         adding = try input.brokers()
