@@ -1,0 +1,86 @@
+import Foundation
+import Metadata
+import Testing
+
+struct ConfigurationPageTests {
+    private let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
+        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+
+    @Test func `the generated sections are current`() throws {
+        let file = root.appendingPathComponent("docs/configuration.md")
+        var page = try String(contentsOf: file, encoding: .utf8)
+        var stale: [String] = []
+        for (name, text) in ConfigurationPage.sections {
+            let start = try #require(page.range(of: "<!-- generated: \(name) -->\n")).upperBound
+            let end = try #require(page.range(of: "<!-- end generated -->", range: start..<page.endIndex))
+            if page[start..<end.lowerBound] != "\(text)\n" { stale.append(name) }
+            page.replaceSubrange(start..<end.lowerBound, with: "\(text)\n")
+        }
+        if ProcessInfo.processInfo.environment["UPDATE_DOCS"] == "1" {
+            try page.write(to: file, atomically: true, encoding: .utf8)
+        } else {
+            #expect(stale.isEmpty, "docs/configuration.md is stale. Run this test with UPDATE_DOCS=1.")
+        }
+    }
+
+    @Test func `every broker property with an effect has a row`() {
+        let missing = Set(ConfigurationPage.effective(in: .broker).map(\.name)).subtracting(rows("broker-"))
+        #expect(missing.isEmpty, "Add a prefix to ConfigurationPage.themes.")
+    }
+
+    @Test func `the tables hold exactly the properties that the broker reads`() throws {
+        let read = try namesInUse()
+        // The broker reads this one only to refuse it.
+        let undocumented = read.subtracting(rows()).subtracting(["authorizer.class.name"])
+        #expect(undocumented.isEmpty, "The broker reads these. Define them with the effect .now or .atStart.")
+        let unread = rows().subtracting(read)
+        #expect(unread.isEmpty, "Nothing reads these. Define them with the effect .later.")
+    }
+
+    /// The first column of the sections whose names start with `prefix`.
+    private func rows(_ prefix: String = "") -> Set<String> {
+        let sections = ConfigurationPage.sections.filter { $0.name.hasPrefix(prefix) }
+        let lines = sections.flatMap { $0.text.components(separatedBy: "\n") }
+        return Set(lines.filter { $0.hasPrefix("| `") }.map { $0.components(separatedBy: "`")[1] })
+    }
+
+    /// Property names that the broker's sources spell out, and those that it derives from them.
+    private func namesInUse() throws -> Set<String> {
+        let catalogues: [ConfigCatalogue] = [.broker, .topic, .group]
+        let known = Set(catalogues.flatMap(\.names))
+        let getters = [
+            "ofBroker: ", "reader.int(", "reader.text(", "reader.list(", "isOn(", "configs.number(",
+        ]
+        var names: Set<String> = []
+        for source in try brokerSources() {
+            let pieces = source.components(separatedBy: "\"")
+            for (before, literal) in zip(pieces, pieces.dropFirst()) where !literal.contains("\\(") {
+                if known.contains(literal) || getters.contains(where: { before.hasSuffix($0) }) {
+                    names.insert(literal)
+                }
+            }
+        }
+        for name in names {
+            for catalogue in catalogues { names.formUnion(catalogue[name]?.synonyms.map(\.name) ?? []) }
+        }
+        // Built at run time by `InternalTopic` and `ConfigCatalogue.bounds(ofGroup:)`.
+        for prefix in ["offsets.topic", "transaction.state.log"] {
+            let suffixes = ["num.partitions", "replication.factor", "segment.bytes", "min.isr"]
+            names.formUnion(known.intersection(suffixes.map { "\(prefix).\($0)" }))
+        }
+        for name in names where name.hasPrefix("consumer.") {
+            let suffix = name.dropFirst("consumer.".count)
+            names.formUnion(["group.consumer.min.\(suffix)", "group.consumer.max.\(suffix)"])
+        }
+        return names
+    }
+
+    private func brokerSources() throws -> [String] {
+        try ["Broker", "Host", "Machines"].flatMap { layer in
+            let directory = root.appendingPathComponent("Sources/\(layer)")
+            return try FileManager.default.subpathsOfDirectory(atPath: directory.path)
+                .filter { $0.hasSuffix(".swift") && !$0.contains("ConfigCatalogue") }
+                .map { try String(contentsOf: directory.appendingPathComponent($0), encoding: .utf8) }
+        }
+    }
+}
