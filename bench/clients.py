@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Loads brokers with a client that people have, confluent-kafka, and compares two of them in turn, A B A B.
+"""Produces with confluent-kafka to one running Kafka-compatible broker, or to two in alternating rounds.
 
     .venv/bin/python bench/clients.py --a 127.0.0.1:9092 --a-pid 4711 --b 127.0.0.1:9192 --b-pid 4712
     .venv/bin/python bench/clients.py --a 127.0.0.1:9092 --partitions 1,6,30 --processes 4 --seconds 10
 
-Several processes, one producer each with the client's default settings but for acks=all and idempotence, hand records in one by one,
-as fast as it takes them. Each broker may be any that speaks Kafka's protocol. With its process id its CPU time is measured. Needs
-`pip install confluent-kafka`.
+Each process runs one idempotent producer with acks=all and otherwise default settings, at the maximum rate. Pass a
+broker's process id to measure its CPU time. Prints a Markdown table of medians.
 """
 import argparse
 import multiprocessing
@@ -78,13 +77,13 @@ def main():
     parser.add_argument("--b-pid", type=int)
     parser.add_argument("--partitions", default="1,6,30")
     parser.add_argument("--processes", type=int, default=2)
-    parser.add_argument("--size", type=int, default=1024, help="bytes of a record")
+    parser.add_argument("--size", type=int, default=1024, help="record size in bytes")
     parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a setting of the client: batch.size=16384")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a client property, such as batch.size=16384; repeatable")
     args = parser.parse_args()
     brokers = [("a", args.a, args.a_pid)] + ([("b", args.b, args.b_pid)] if args.b else [])
-    print("| partitions | broker | MB/s | CPU s/million | p50 ms | p99 ms |\n| ---: | --- | ---: | ---: | ---: | ---: |")
+    print("| partitions | broker | MB/s | CPU s/million records | p50 ms | p99 ms |\n| ---: | --- | ---: | ---: | ---: | ---: |")
     for partitions in map(int, args.partitions.split(",")):
         rounds = {name: [] for name, _, _ in brokers}
         for _ in range(args.rounds):

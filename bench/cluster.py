@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Three brokers on this machine, and what three replicas cost; then a fourth joins, gets its share under load, and is drained.
+"""Starts three brokers on this machine, measures them, and prints Markdown tables.
 
-    bench/cluster.py                                the program of .build-release, data in a temporary directory
-    bench/cluster.py --needletail PATH --only throughput --seconds 5
+    bench/cluster.py --only throughput --seconds 5
     bench/cluster.py --only rebalance --gigabytes 5
 
-Throughput and latency with factor 3, min ISR 2 and acks=all: 1 KiB and 100-byte records, 6 and 100 partitions, batches of 16 and
-256 KiB, synced and with `write.caching`; the CPU seconds are those of all brokers together. Then 100 partitions with that many
-gigabytes: how long producers wait at a steady rate before, while and after partitions move. Then 10,000 partitions that nobody uses. Run it on an otherwise idle machine.
-Needs Python 3 and the needletail program, and for the latter `pip install confluent-kafka`.
+throughput  Produce with 3 replicas, min ISR 2 and acks=all, with and without write.caching.
+rebalance   Produce latency while partitions move to a fourth broker, and while it is drained.
+many        Memory, idle CPU and failover time with 10,000 partitions.
+
+Run it on an idle machine. `rebalance` and `many` need confluent-kafka.
 """
 import argparse
 import json
@@ -94,7 +94,7 @@ def latencies(run):
 
 
 def throughput(args):
-    print("| factor 3, min ISR 2, acks=all | MB/s | CPU s/million of all brokers | p50 ms | p99 ms | p99.9 ms |\n| --- " + "| ---: " * 5 + "|")
+    print("| 3 replicas, min ISR 2, acks=all | MB/s | CPU s/million records, all brokers | p50 ms | p99 ms | p99.9 ms |\n| --- " + "| ---: " * 5 + "|")
     for caching in (True, False):
         directory = tempfile.mkdtemp(prefix="needletail-cluster-", dir=args.dir)
         cluster = Cluster(args.needletail, directory, caching)
@@ -142,7 +142,7 @@ def rebalance(args):
     cluster.bench("--create-topic", "--topic", "bulk", "--partitions", "100", "--records", records)
     cluster.join(4)
     time.sleep(5)
-    print(f"\n| 2,000 records/s of 1 KiB, while 100 partitions with {args.gigabytes} GB move | took | p50 ms | p99 ms | p99.9 ms |\n| --- " + "| ---: " * 4 + "|")
+    print(f"\n| 2,000 records/s of 1 KiB, while 100 partitions with {args.gigabytes} GB move | duration | p50 ms | p99 ms | p99.9 ms |\n| --- " + "| ---: " * 4 + "|")
 
     def steady(label, *command):
         began = time.monotonic()
@@ -156,10 +156,10 @@ def rebalance(args):
 
     rate = ["--rate", args.rate] if args.rate else []
     steady("before")
-    steady("a fourth broker gets its share", "cluster", "rebalance", *rate)
-    steady("after")
-    steady("it is drained", "cluster", "drain", "4", *rate)
-    steady("after that")
+    steady("rebalancing onto a fourth broker", "cluster", "rebalance", *rate)
+    steady("after the rebalance")
+    steady("draining the fourth broker", "cluster", "drain", "4", *rate)
+    steady("after the drain")
     cluster.close()
     shutil.rmtree(directory)
 
@@ -187,8 +187,8 @@ def many(args):
     for number in range(10):
         cluster.tool("topic", "create", f"many-{number}", "--partitions", str(args.partitions // 10))
     count, _ = until(lambda partition: len(partition.isrs) == 3)
-    row("made, with all replicas in sync, s", f"{time.monotonic() - began:.1f}")
-    row("memory of a replica, KiB", f"{sum(resident_kib(pid) - old for pid, old in zip(pids, before)) / 3 / count:.1f}")
+    row("creation until every ISR is full, s", f"{time.monotonic() - began:.1f}")
+    row("memory per replica, KiB", f"{sum(resident_kib(pid) - old for pid, old in zip(pids, before)) / 3 / count:.1f}")
     time.sleep(10)
     used = sum(map(cpu_seconds, pids))
     time.sleep(20)
@@ -196,13 +196,13 @@ def many(args):
     controller = json.loads(cluster.tool("cluster", "status", "--json"))["controller"]
     cluster.processes[controller].send_signal(signal.SIGKILL)
     cluster.processes[controller].wait()
-    row("the controller is killed: every partition has a leader again, ms", f"{until(lambda partition: partition.leader not in (-1, controller))[1] * 1000:.0f}")
+    row("SIGKILL of the controller until every partition has a leader, ms", f"{until(lambda partition: partition.leader not in (-1, controller))[1] * 1000:.0f}")
     began = time.monotonic()
     cluster.launch(controller, os.path.join(directory, str(controller), "broker.properties"))
     cluster.ready(controller)
-    row("it is started again: ready, s", f"{time.monotonic() - began:.2f}")
+    row("restart until ready, s", f"{time.monotonic() - began:.2f}")
     until(lambda partition: len(partition.isrs) == 3)
-    row("and in sync, s", f"{time.monotonic() - began:.1f}")
+    row("restart until every ISR is full, s", f"{time.monotonic() - began:.1f}")
     cluster.close()
     shutil.rmtree(directory)
 
@@ -210,12 +210,12 @@ def many(args):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--needletail", default=os.path.join(HERE, "..", ".build-release", "release", "needletail"))
-    parser.add_argument("--dir", help="where the data goes")
+    parser.add_argument("--dir", help="parent directory for broker data (default: the temporary directory)")
     parser.add_argument("--seconds", type=int, default=5)
-    parser.add_argument("--gigabytes", type=float, default=5, help="in all replicas together")
-    parser.add_argument("--rate", help="of the moves, as in 100MB; all they can by default")
+    parser.add_argument("--gigabytes", type=float, default=5, help="data size for `rebalance`, counting all replicas")
+    parser.add_argument("--rate", help="reassignment throttle per second, such as 100MB (default: none)")
     parser.add_argument("--only", choices=["throughput", "rebalance", "many"])
-    parser.add_argument("--partitions", type=int, default=10_000, help="of `many`")
+    parser.add_argument("--partitions", type=int, default=10_000, help="partition count for `many`")
     args = parser.parse_args()
     for name, measure in (("throughput", throughput), ("rebalance", rebalance), ("many", many)):
         if args.only in (None, name):

@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
-"""Runs one bench scenario against two brokers in turn, A B A B ..., and prints the ratios.
+"""Runs a scenario against two running brokers in alternating rounds, and prints medians, spreads and ratios.
 
     bench/compare.py bench/scenarios/produce-256k-1p.conf --a 127.0.0.1:9092 --b 127.0.0.1:9192
     bench/compare.py SCENARIO --a HOST:PORT --a-pid 4711 --b HOST:PORT --b-pid 4712 --rounds 5
-    bench/compare.py SCENARIO --a HOST:PORT -- --duration 30s     (more bench options, which win over the scenario's)
+    bench/compare.py SCENARIO --a HOST:PORT -- --duration 30s
 
-Runs alternate because machines drift: what is compared was measured minutes apart, not hours. Ratios are of
-medians; the spread beside them says how much to believe. With one address only (--a) it just runs the scenario.
-Needs nothing but Python 3 and the needletail program.
+Options after -- go to `needletail bench` and override the scenario. Without --b, only broker A is measured.
+The spread is half the range of the rounds. Results whose ranges overlap are reported as "same".
 """
 import argparse
 import json
@@ -64,7 +63,7 @@ def run_once(program, command, options, extra, bootstrap, pid):
         arguments += ["--broker-pid", str(pid)]
     done = subprocess.run(arguments, stdout=subprocess.PIPE, text=True)
     if not done.stdout.strip():
-        sys.exit(f"{' '.join(arguments)}\nended with {done.returncode} and without a result")
+        sys.exit(f"{' '.join(arguments)}\nexited with status {done.returncode} and printed no result")
     return json.loads(done.stdout.strip().splitlines()[-1])
 
 
@@ -122,10 +121,10 @@ def main():
     parser.add_argument("--b", metavar="HOST:PORT")
     parser.add_argument("--a-pid", type=int, help="process id of broker A, for its CPU time and memory")
     parser.add_argument("--b-pid", type=int)
-    parser.add_argument("--names", default="A,B", help="what the table calls the two")
+    parser.add_argument("--names", default="A,B", help="column names for the two brokers")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--program", default=default_program())
-    parser.add_argument("--json", metavar="FILE", help="all results, one JSON object a line")
+    parser.add_argument("--json", metavar="FILE", help="append every result to this file, one JSON object per line")
     # What follows -- is for the bench.
     arguments = sys.argv[1:]
     cut = arguments.index("--") if "--" in arguments else len(arguments)

@@ -1,19 +1,16 @@
 #!/usr/bin/env python3
-"""The coordination service beside Debian's ZooKeeper, on one machine in one run; prints Markdown tables.
+"""Compares Needletail's ZooKeeper API with ZooKeeper on this machine, and prints Markdown tables.
 
-    bench/coordination.py                               everything but the million: about 20 minutes
+    bench/coordination.py                    all tests except `million`; about 20 minutes
     bench/coordination.py --only throughput --duration 3s --rounds 1
-    bench/coordination.py --only million                1,000,000 znodes: memory, snapshot, restart, pauses
 
-`throughput`: creates, sets and gets per second with 1, 16 and 64 clients, each with one request under way, on one server and
-on three. The load generator is `needletail bench znode` for both; runs alternate, medians are printed.
-`memory`: resident bytes with 100,000 znodes of 100 bytes. `election`: the leader is killed with SIGKILL; milliseconds until
-another server acknowledges a write, at each side's default settings. `million`: as it says, of needletail alone unless
---reference-too; while znodes are written, while a snapshot is taken, and at rest, another process reads one znode over and over, and the
-longest it had to wait is the pause.
+throughput  Creates, sets and gets per second, with one request in flight per client. Medians of alternating rounds.
+memory      Resident memory with 100,000 znodes of 100 bytes.
+election    Time from SIGKILL of the leader until another server acknowledges a write.
+million     Memory, snapshot time, restart time and the slowest concurrent read with 1,000,000 znodes.
 
-ZooKeeper runs as its own start script runs it: 1000 MB of heap, every write synced. Both keep their data under --dir. Needs Debian's
-package `zookeeper`, Python 3, and nothing else; run it on an otherwise idle machine.
+Both sides fsync every write. ZooKeeper gets its default heap of 1000 MB. Needs Debian's `zookeeper` package.
+Run it on an idle machine.
 """
 import argparse
 import atexit
@@ -70,7 +67,7 @@ def load(ensemble: Ensemble, operation: str, clients: int) -> dict:
              "--json", "-", "--no-progress"]
     done = subprocess.run(words, stdout=subprocess.PIPE, text=True)
     if not done.stdout.strip():
-        sys.exit(f"{' '.join(words)}\nended with {done.returncode} and without a result")
+        sys.exit(f"{' '.join(words)}\nexited with status {done.returncode} and printed no result")
     result = json.loads(done.stdout.strip().splitlines()[-1])
     if result["failed"]:
         print(f"{result['failed']} operations failed: {' '.join(words)}\n{result['errors']}", file=sys.stderr)
@@ -79,7 +76,7 @@ def load(ensemble: Ensemble, operation: str, clients: int) -> dict:
 
 def throughput() -> None:
     print(f"\n| servers | operation | clients | {ZOOKEEPER} ops/s | {NEEDLETAIL} ops/s | ratio | {ZOOKEEPER} p99 ms | {NEEDLETAIL} p99 ms "
-          f"| leader's CPU µs/op | leader's CPU µs/op |")
+          f"| {ZOOKEEPER} leader CPU µs/op | {NEEDLETAIL} leader CPU µs/op |")
     print("| ---: | --- " + "| ---: " * 8 + "|")
     for servers in args.servers:
         ensembles = both(servers)
@@ -134,7 +131,7 @@ def check(reply) -> None:
 
 
 def memory() -> None:
-    print(f"\n| servers | side | resident MB, empty | with 100,000 znodes of 100 bytes | bytes a znode | creates/s |")
+    print(f"\n| servers | system | resident MB, empty | with 100,000 znodes of 100 bytes | bytes per znode | creates/s |")
     print("| ---: | --- | ---: | ---: | ---: | ---: |")
     for servers in args.servers:
         for side in (ZOOKEEPER, NEEDLETAIL):
@@ -176,7 +173,7 @@ class Prober(threading.Thread):
 
 
 def election() -> None:
-    print(f"\n| side | ms from the leader's death to the next write, median of {args.elections} | least | most |")
+    print(f"\n| system | ms from SIGKILL of the leader to the next write, median of {args.elections} | min | max |")
     print("| --- | ---: | ---: | ---: |")
     for side in (ZOOKEEPER, NEEDLETAIL):
         ensemble = start(side, 3)
@@ -282,8 +279,8 @@ def take_snapshot(ensemble: Ensemble) -> subprocess.CompletedProcess:
 
 
 def million() -> None:
-    print(f"\n| side | znodes | creates/s | resident MB | bytes a znode | longest get while filling, ms | snapshot s | longest get while snapshotting, ms "
-          f"| longest get at rest, ms | restart s, killed | restart s, stopped | MB after restart |")
+    print(f"\n| system | znodes | creates/s | resident MB | bytes per znode | slowest get while filling, ms | snapshot s | slowest get while snapshotting, ms "
+          f"| slowest get while idle, ms | restart after SIGKILL, s | restart after SIGTERM, s | MB after restart |")
     print("| --- " + "| ---: " * 11 + "|")
     for side in ([ZOOKEEPER] if args.reference_too else []) + [NEEDLETAIL]:
         ensemble = start(side, 1)
@@ -338,17 +335,17 @@ def main() -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--needletail", default=str(HERE.parent / ".build-release" / "release" / "needletail"))
-    parser.add_argument("--load", help="the load generator's command; needletail's own by default")
-    parser.add_argument("--dir", default="/var/tmp", help="where both sides keep their data")
+    parser.add_argument("--load", help="load generator command (default: needletail bench znode)")
+    parser.add_argument("--dir", default="/var/tmp", help="parent directory for server data")
     parser.add_argument("--only", default="throughput,memory,election", type=lambda value: value.split(","))
     parser.add_argument("--servers", default="1,3", type=lambda value: [int(part) for part in value.split(",")])
     parser.add_argument("--clients", default="1,16,64", type=lambda value: [int(part) for part in value.split(",")])
-    parser.add_argument("--size", type=int, default=100, help="bytes of data a znode")
+    parser.add_argument("--size", type=int, default=100, help="data size of each znode in bytes")
     parser.add_argument("--duration", default="5s")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--elections", type=int, default=5)
     parser.add_argument("--znodes", type=int, default=1_000_000)
-    parser.add_argument("--reference-too", action="store_true", help="ZooKeeper does the million as well")
+    parser.add_argument("--reference-too", action="store_true", help="run `million` against ZooKeeper too")
     parser.add_argument("--getter", help=argparse.SUPPRESS)
     args = parser.parse_args()
     args.load = args.load or f"{args.needletail} bench znode"

@@ -1,10 +1,16 @@
 #!/usr/bin/env python3
-"""Measures what groups of consumers cost a broker: commits, a large group, members that come and go, many groups, and compaction under load.
+"""Starts one broker on ports 25092 and 25080, measures consumer groups and compaction, and prints Markdown.
 
-    bench/groups.py --broker .build-release/release/needletail --only commits,members,joining,groups,compaction
+    bench/groups.py --broker .build-release/release/needletail --only commits,members
 
-Starts the broker itself, on this machine, with its data in a temporary directory. Speaks the protocol by hand (Tests/Dialogues), since no client is as fast as that or
-has 500 members in one process; `joining` and `compaction` take confluent-kafka, for what its users see. Prints Markdown.
+commits     Offset commit throughput and latency.
+members     Rebalance time of a group with 500 members.
+joining     Time until a new member receives its first partition.
+groups      Memory and heartbeat CPU of 1,000 groups.
+compaction  Compaction speed, and its effect on produce latency.
+
+`joining` and `compaction` need confluent-kafka. The others encode requests directly, so that one process can act as
+hundreds of members.
 """
 import argparse
 import asyncio
@@ -180,11 +186,11 @@ async def members(broker):
     for interval in (1000, 100):
         await ready(first, f"many-{interval}")
     runs = [("classic", lambda: classic(broker, 500))] + [
-        (f"consumer, assigned every {interval} ms at most", lambda interval=interval: newer(broker, 500, interval)) for interval in (1000, 100)]
+        (f"consumer, assignment interval {interval} ms", lambda interval=interval: newer(broker, 500, interval)) for interval in (1000, 100)]
     for name, run in runs:
         cpu = broker.cpu()
         took = await run()
-        print(f"\n500 members, 1,000 partitions, protocol {name}: {took * 1000:.0f} ms from the last one until all have theirs; broker CPU {broker.cpu() - cpu:.2f} s in all", flush=True)
+        print(f"\n500 members, 1,000 partitions, protocol {name}: {took * 1000:.0f} ms from the last join until all members have their assignments; broker CPU {broker.cpu() - cpu:.2f} s in total", flush=True)
 
 
 def follow(group, topic, stop):
@@ -214,8 +220,8 @@ async def joining(broker):
             await asyncio.sleep(7.3)
         stop.set()
         waits = await asyncio.gather(*members)
-        rows.append(f"| {interval or 'as few members have it'} | {percentile(waits, 0.5):.0f} | {percentile(waits, 1):.0f} |")
-    print("\nFrom joining to the first partition, ms:\n\n| heartbeat interval, ms | median | longest |\n| ---: | ---: | ---: |\n" + "\n".join(rows), flush=True)
+        rows.append(f"| {interval or 'adaptive (default)'} | {percentile(waits, 0.5):.0f} | {percentile(waits, 1):.0f} |")
+    print("\nFrom joining to the first partition, ms:\n\n| heartbeat interval, ms | median | max |\n| ---: | ---: | ---: |\n" + "\n".join(rows), flush=True)
 
 
 async def groups(broker):
@@ -233,7 +239,7 @@ async def groups(broker):
         joined = await asyncio.gather(*(one.ask("JoinGroup", 4, **wish, memberId=name) for one, name in zip(connections, ids)))
         generation = max(one["generationId"] for one in joined)
         beats += [client.frame("Heartbeat", 3, dict(groupId=f"g-{group}", memberId=one, generationId=generation)) for one in ids]
-    print(f"\n1,000 groups of 10 members: {broker.memory() - before:.1f} MB more", flush=True)
+    print(f"\n1,000 groups of 10 members: {broker.memory() - before:.1f} MB of additional memory", flush=True)
     cpu, start = broker.cpu(), time.monotonic()
     for round in range(4):
         for at in range(0, len(beats), 500):
@@ -241,7 +247,7 @@ async def groups(broker):
             for _ in beats[at:at + 500]:
                 await client.reader.readexactly(int.from_bytes(await client.reader.readexactly(4), "big"))
         await asyncio.sleep(max(0, start + 3 * (round + 1) - time.monotonic()))
-    print(f"10,000 members that are heard of every 3 s: {(broker.cpu() - cpu) / (time.monotonic() - start) * 100:.1f} % of a core", flush=True)
+    print(f"10,000 members with a heartbeat every 3 s: {(broker.cpu() - cpu) / (time.monotonic() - start) * 100:.1f} % of a core", flush=True)
 
 
 async def compaction(broker, binary):
@@ -269,7 +275,7 @@ async def compaction(broker, binary):
         await asyncio.sleep(0.1)
     took = time.monotonic() - start
     after, before = map(int, found.groups())
-    print(f"\nCompaction: {before / 1e6:,.0f} MB to {after / 1e6:,.0f} in {took:.1f} s ({before / 1e6 / took:.0f} MB/s), {peak:.0f} MB resident at most, broker CPU {broker.cpu() - cpu:.1f} s with the load")
+    print(f"\nCompaction: {before / 1e6:,.0f} MB to {after / 1e6:,.0f} in {took:.1f} s ({before / 1e6 / took:.0f} MB/s), {peak:.0f} MB peak resident memory, broker CPU {broker.cpu() - cpu:.1f} s including the producer load")
     print("\nMeanwhile, 5,000 records/s to another topic:\n\n```\n" + load.communicate()[0].strip() + "\n```")
 
 

@@ -1,14 +1,12 @@
 #!/usr/bin/env python3
-"""One broker's numbers in one run: starts it, loads it in every shape, and prints Markdown tables.
+"""Starts one broker, measures it under a range of workloads, and prints Markdown tables.
 
-    bench/matrix.py                         the program of .build-release, data in a temporary directory
+    bench/matrix.py
     bench/matrix.py --needletail PATH --dir /var/tmp --gigabytes 2 --rounds 3
 
-Produce and consume with 1 KiB and 100-byte records, 1 and 6 partitions, 256 KiB and 16 KiB batches, `write.caching` on and
-off; latency at a fixed rate; then what the broker costs when idle, how long it takes from exec to the ready line with 1,000 and
-10,000 partitions, and what those cost in memory. Run it on an otherwise idle machine. Memory is touched once before, because a
-virtual machine's host takes back what was not used, and the first touch after that is charged to whoever writes to the page cache.
-Needs nothing but Python 3 and the needletail program.
+Produces 1 KiB and 100 B records to 1 and 6 partitions, in 256 KiB and 16 KiB batches, with and without write.caching.
+Then measures consume throughput and end-to-end latency, and start time, memory and idle CPU with up to 10,000
+partitions. Run it on an idle machine.
 """
 import argparse
 import json
@@ -86,7 +84,7 @@ def row(label, runs):
     print("| " + " | ".join([label] + cells) + " |", flush=True)
 
 
-HEAD = "| {} | MB/s | records/s | broker CPU s/GB | CPU s/million | p50 ms | p99 ms | p99.9 ms |\n" + "| --- " + "| ---: " * 7 + "|"
+HEAD = "| {} | MB/s | records/s | broker CPU s/GB | CPU s/million records | p50 ms | p99 ms | p99.9 ms |\n" + "| --- " + "| ---: " * 7 + "|"
 
 
 def produce(broker, caching, size, partitions, batch, gigabytes, rounds):
@@ -152,7 +150,7 @@ def main():
             for count in (1, 6):
                 for batch in ("256KiB", "16KiB"):
                     produce(broker, caching, size, count, batch, args.gigabytes, args.rounds)
-    print("\n" + HEAD.format("consume, resident"))
+    print("\n" + HEAD.format("consume from the page cache"))
     for count in (1, 6):
         broker.bench("produce", "--create-topic", "--topic", "matrix", "--partitions", str(count), "--record-size", "1024",
                      "--topic-config", "write.caching=true", "--records", str(int(args.gigabytes * 1e6)))
@@ -163,7 +161,7 @@ def main():
         latency(broker, caching)
     broker.stop()
     shutil.rmtree(directory)
-    print("\n| partitions | s to create | ms exec to ready | after kill -9 | ms to stop | resident MB | idle CPU % |")
+    print("\n| partitions | create, s | start, ms | start after SIGKILL, ms | stop, ms | resident MB | idle CPU % |")
     print("| ---: " * 7 + "|")
     for count in (0, 1000, 10000):
         partitions(args.needletail, count)
@@ -172,9 +170,9 @@ def main():
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--needletail", default=os.path.join(HERE, "..", ".build-release", "release", "needletail"))
-    parser.add_argument("--dir", default=None, help="where the data goes; the system's temporary directory by default")
-    parser.add_argument("--gigabytes", type=float, default=2.0, help="of values that each run produces")
-    parser.add_argument("--rounds", type=int, default=3, help="runs of each shape; medians are printed")
-    parser.add_argument("--touch", type=int, default=8, help="GiB of memory to touch before; 0: none")
+    parser.add_argument("--dir", default=None, help="parent directory for broker data (default: the temporary directory)")
+    parser.add_argument("--gigabytes", type=float, default=2.0, help="GB of record values to produce per run")
+    parser.add_argument("--rounds", type=int, default=3, help="runs per workload; medians are printed")
+    parser.add_argument("--touch", type=int, default=8, help="GiB of memory to touch first, because first use of a page is slow in a virtual machine; 0 disables")
     args = parser.parse_args()
     main()

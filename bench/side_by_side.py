@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Two programs in one run, with a load like that of the clients people have; prints a Markdown table.
+"""Compares the produce performance of two needletail binaries, and prints Markdown tables.
 
-    bench/side_by_side.py --old OLD/needletail --new .build-release/release/needletail --touch 18
+    bench/side_by_side.py --old OLD/needletail --new .build-release/release/needletail --quick
 
-Starts both brokers on this machine, each with a directory of its own, and loads them in turn in every shape: `needletail bench produce
---like-client` with 1 to 1,000 partitions, 1 and 16 producers, 100 B and 1 KiB, with and without `write.caching`; then latency at fixed
-rates. Each cell is the median of the rounds. `--quick` takes some of the shapes. Run it on an otherwise idle machine. Needs nothing but
-Python 3.
+Starts one broker from each binary and alternates `needletail bench produce --like-client` between them: 1 to 1,000
+partitions, 1 and 16 producers, 100 B and 1 KiB records, with and without write.caching. Then measures latency at fixed
+rates. Each cell is the median of the rounds. --quick runs fewer workloads. Run it on an idle machine.
 """
 import argparse
 import os
@@ -41,19 +40,19 @@ def row(label, brokers, shape, args):
 
 
 def head(title):
-    print(f"\n| {title} | MB/s | broker CPU s/million | p50 ms | p99 ms | p99.9 ms |\n| --- " + "| ---: " * 5 + "|")
+    print(f"\n| {title} | MB/s | broker CPU s/million records | p50 ms | p99 ms | p99.9 ms |\n| --- " + "| ---: " * 5 + "|")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--old", required=True)
-    parser.add_argument("--new", required=True, help="also the load generator")
-    parser.add_argument("--dir", help="where the data goes")
+    parser.add_argument("--new", required=True, help="the binary under test, which also generates the load for both")
+    parser.add_argument("--dir", help="parent directory for broker data (default: the temporary directory)")
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--seconds", type=int, default=4)
-    parser.add_argument("--touch", type=int, default=0, metavar="GIGABYTES", help="of memory to use once before (a virtual machine's host hands it out slowly)")
+    parser.add_argument("--touch", type=int, default=0, metavar="GIGABYTES", help="memory to touch first, because first use of a page is slow in a virtual machine")
     parser.add_argument("--quick", action="store_true")
-    parser.add_argument("options", nargs="*", help="more options of needletail bench produce, behind --")
+    parser.add_argument("options", nargs="*", help="extra options for needletail bench produce, after --")
     args = parser.parse_args()
     if args.touch:
         touch_memory(args.touch)
@@ -64,7 +63,7 @@ def main():
         brokers[name] = Broker(getattr(args, name), os.path.join(directory, name))
         brokers[name].program = args.new  # Loads it.
     for caching in ("false", "true"):
-        head(f"as much as possible, write.caching={caching}, old → new")
+        head(f"maximum rate, write.caching={caching}, old → new")
         for size in (1024, 100):
             for producers in (1, 16):
                 if args.quick and producers > 1 and size < 1024:

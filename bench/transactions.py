@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Measures what transactions cost, with a client that people have: beside the same records without them, and for readers.
+"""Measures transaction commits and read_committed consumption on a running Kafka-compatible broker.
 
     .venv/bin/python bench/transactions.py --bootstrap 127.0.0.1:9092 --pid 4711 --seconds 5
 
-Any broker that speaks Kafka's protocol will do. One confluent-kafka producer commits one transaction after the other, of 1, 10 and 100 records over 1, 6 and 100 partitions; then
-the same batches go without transactions, each waited for. Needs `pip install confluent-kafka`; prints Markdown.
+One producer commits transactions of 1, 10 and 100 records over 1, 6 and 100 partitions. As a baseline, it then sends
+the same records with a flush in place of each commit. Needs confluent-kafka. Prints Markdown tables.
 """
 import argparse
 import os
@@ -85,11 +85,11 @@ def read(args, count):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--bootstrap", default="127.0.0.1:9092")
-    parser.add_argument("--pid", type=int, default=0, help="the broker's process, for its CPU time")
+    parser.add_argument("--pid", type=int, default=0, help="process id of the broker, to measure its CPU time")
     parser.add_argument("--seconds", type=float, default=5)
-    parser.add_argument("--records", type=int, default=200_000, help="of the topic that is read")
+    parser.add_argument("--records", type=int, default=200_000, help="record count for the consume test")
     args = parser.parse_args()
-    print("| records | partitions | transactions/s | commit p50 ms | p99 ms | CPU us | without: rounds/s | p50 ms | p99 ms | CPU us |")
+    print("| records | partitions | transactions/s | commit p50 ms | p99 ms | CPU us | no transaction: flushes/s | p50 ms | p99 ms | CPU us |")
     print("|" + " ---: |" * 10)
     for records in (1, 10, 100):
         for partitions in (1, 6, 100):
