@@ -26,12 +26,12 @@ enum FormatCheck {
                 problems.append(
                     problem(
                         member,
-                        "node.id is \(member.settings.nodeID), as in \(other.file); each broker has its own"))
+                        "node.id \(member.settings.nodeID) is also used in \(other.file). Give each broker a unique node.id"))
             }
             for directory in member.settings.logDirs where other.settings.logDirs.contains(directory) {
                 problems.append(
                     problem(
-                        member, "log.dirs names \(directory), as does \(other.file); each broker has its own")
+                        member, "the log directory \(directory) is also used in \(other.file). Give each broker its own log.dirs")
                 )
             }
         }
@@ -50,7 +50,7 @@ enum FormatCheck {
                 : [
                     problem(
                         member,
-                        "does not vote (process.roles); give the voters' files too, or join a cluster with --cluster-id "
+                        "this broker is not a voter (process.roles). Pass the voters' files too, or join an existing cluster with --cluster-id "
                             + "ID --no-initial-voters")
                 ]
         }
@@ -62,9 +62,9 @@ enum FormatCheck {
             return [
                 problem(
                     member,
-                    "is one of several: its quorum is to be found at "
-                        + "\(missing.map(\.description).joined(separator: ", ")) too. Give the files of all first voters at once, "
-                        + "or name them by --initial-voters; to join a cluster that is there: --cluster-id ID "
+                    "the quorum also includes "
+                        + "\(missing.map(\.description).joined(separator: ", ")). Pass the files of all initial voters together, "
+                        + "or list the voters with --initial-voters. To join an existing cluster, use --cluster-id ID "
                         + "--no-initial-voters")
             ]
         }
@@ -73,14 +73,14 @@ enum FormatCheck {
             return [
                 problem(
                     member,
-                    "has no listener for the other voters: add one like CONTROLLER://127.0.0.1:9093 to 'listeners' "
+                    "no controller listener is configured. Add one such as CONTROLLER://127.0.0.1:9093 to 'listeners' "
                         + "and set controller.listener.names=CONTROLLER")
             ]
         }
         if endpoint.port == 0 {
             return [
                 problem(
-                    member, "\(endpoint.listener) has port 0; the other voters must know its port beforehand")
+                    member, "\(endpoint.listener) has port 0. Set a fixed port so that the other voters can connect")
             ]
         }
         return []
@@ -89,17 +89,17 @@ enum FormatCheck {
     private static func given(_ voters: [QuorumVoter]) -> [SettingsProblem] {
         var problems: [SettingsProblem] = []
         if voters.isEmpty {
-            problems.append(SettingsProblem(place: "--initial-voters", message: "names nobody"))
+            problems.append(SettingsProblem(place: "--initial-voters", message: "must list at least one voter"))
         }
         for (index, voter) in voters.enumerated() {
             if voters[..<index].contains(where: { $0.id == voter.id }) {
                 problems.append(
-                    SettingsProblem(place: "--initial-voters", message: "names broker \(voter.id) twice"))
+                    SettingsProblem(place: "--initial-voters", message: "lists broker \(voter.id) twice"))
             }
             if voters[..<index].contains(where: { $0.directory == voter.directory }) {
                 problems.append(
                     SettingsProblem(
-                        place: "--initial-voters", message: "names directory \(voter.directory) twice"))
+                        place: "--initial-voters", message: "lists directory id \(voter.directory) twice"))
             }
         }
         return problems
@@ -112,9 +112,9 @@ enum FormatCheck {
             problem(
                 member,
                 isThere
-                    ? "does not vote (process.roles), but --initial-voters names it"
-                    : "--initial-voters does not name broker \(member.settings.nodeID); to join that cluster without a vote for "
-                        + "now: --no-initial-voters")
+                    ? "--initial-voters lists this broker, but process.roles lacks the controller role. Add the role, or remove the entry"
+                    : "--initial-voters does not list broker \(member.settings.nodeID). Add it, or join as an observer "
+                        + "with --no-initial-voters")
         ]
     }
 

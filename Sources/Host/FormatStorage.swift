@@ -97,7 +97,7 @@ final class FormatStorage {
     func problems(_ own: QuorumVoter?, mayRejoin: Bool) -> [SettingsProblem] {
         directories.enumerated().compactMap { index, directory -> String? in
             if index > 0, directory.disk.exists("__cluster_metadata-0") {
-                return "\(directory.path) holds the metadata log. Name it first in log.dirs"
+                return "\(directory.path) holds the metadata log. List it first in log.dirs"
             }
             if index > 0, !directory.isNew, mayRejoin { return nil }
             if let identity = directory.identity {
@@ -110,7 +110,7 @@ final class FormatStorage {
             let found = (try? directory.disk.list(""))?.filter(\.isDirectory).map(\.name).sorted() ?? []
             let foreign = found.first { $0 != "lost+found" && $0 != "__cluster_metadata-0" }
             return foreign.map {
-                "\(directory.path) is not empty: it holds \($0). Name another directory, or empty it"
+                "\(directory.path) is not empty: it holds \($0). Use another directory, or empty it"
             }
         }.map { SettingsProblem(place: member.file, message: $0) }
     }
@@ -161,17 +161,17 @@ final class FormatStorage {
 
     var leftAloneWhy: String {
         let identity = directories.first?.identity
-        return "\(firstPath) is formatted already"
-            + (identity.map { ", for broker \($0.nodeID) of cluster \($0.clusterID)" } ?? "")
+        return "\(firstPath) is already formatted"
+            + (identity.map { " for broker \($0.nodeID) of cluster \($0.clusterID)" } ?? "")
     }
 
-    var leftAloneLine: String { "\(member.file): \(leftAloneWhy); it is left as it is." }
+    var leftAloneLine: String { "\(member.file): \(leftAloneWhy); skipped." }
 
     var formattedLines: [String] {
         directories.compactMap { directory in
             directory.identity.map {
                 "\(member.file): formatted \(directory.path) for broker \($0.nodeID), directory.id \($0.directoryID)"
-                    + "\(directory.isNew ? "" : " (which it had)")."
+                    + "\(directory.isNew ? "" : " (unchanged)")."
             }
         }
     }

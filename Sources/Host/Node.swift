@@ -138,13 +138,13 @@ package final class Node: Sendable {
         let start = SystemClock.instant()
         let wasReady = state.enter(.stopping) == .ready
         let limit = start.adding(milliseconds: wasReady ? Self.stopMaxMs : Self.startEndsMs)
-        logger.info("The broker stops.")
+        logger.info("Shutting down.")
         reactor.gate.open(.stopped)
         if wasReady { handOver(until: start.adding(milliseconds: graceMs)) }
         let isDone = reactor.finishLoops(by: SystemClock.instant().adding(milliseconds: graceMs)) && reactor.finishControl(by: limit)
         if isDone { waitToLeave(until: min(limit, SystemClock.instant().adding(milliseconds: graceMs))) }
         guard isDone, reactor.finishQuorum(by: limit) else {
-            logger.error("The broker could not stop in order; the next start recovers its logs.")
+            logger.error("The broker did not shut down cleanly; the next start recovers its logs.")
             return false
         }
         http?.stop()

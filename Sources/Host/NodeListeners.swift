@@ -85,7 +85,7 @@ struct NodeListeners {
         } catch {
             guard mayMove, listener.port != 0 else { throw error }
             logger.notice(
-                "A port is in use; taking any other.",
+                "A port is in use; listening on a free port instead.",
                 metadata: ["port": "\(listener.port)", "property": "\(property)"])
             return try OpenListener.open(listener.at(0), backlog: backlog, property: property)
         }

@@ -101,8 +101,8 @@ package struct StorageFormat {
                 SettingsProblem(
                     place: storage.member.file,
                     message:
-                        "\(storage.leftAloneWhy); nothing was changed. With --ignore-formatted such brokers are left as "
-                        + "they are")
+                        "\(storage.leftAloneWhy); nothing was changed. Use --ignore-formatted to skip "
+                        + "formatted brokers")
             }
         }
         guard !kept.isEmpty, !fresh.isEmpty, voters == .members else { return [] }
@@ -111,9 +111,9 @@ package struct StorageFormat {
             SettingsProblem(
                 place: storage.member.file,
                 message:
-                    "cannot be among the first voters of a new cluster together with \(kept[0].member.file), which is "
-                    + "formatted already. To join that one's cluster: --cluster-id \(kept[0].clusterID ?? "ID") "
-                    + "--no-initial-voters; to begin anew: remove the directories of all")
+                    "cannot form a new cluster with \(kept[0].member.file), which is "
+                    + "already formatted. To join its cluster, use --cluster-id \(kept[0].clusterID ?? "ID") "
+                    + "--no-initial-voters. To start over, delete the log directories of all these brokers")
         }
     }
 
@@ -139,7 +139,7 @@ package struct StorageFormat {
 
     private static func line(of voters: [QuorumVoter], _ clusterID: String) -> String {
         if voters.isEmpty {
-            return "Cluster \(clusterID); the voters are learned from the members that are there."
+            return "Cluster \(clusterID); the broker discovers the voters when it joins."
         }
         let names = voters.sorted { $0.id < $1.id }.map(\.text)
         return

@@ -17,12 +17,12 @@ struct BrokerStartTests {
     @Test func `directories in another order are refused`() throws {
         try disks[0].createDirectory("orders-0")
         try disks[1].createDirectory("__cluster_metadata-0")
-        #expect(try refusal().contains("is in b and not in a, the first of log.dirs"))
+        #expect(try refusal().contains("is in b, but the first entry of log.dirs is a"))
     }
 
     @Test(arguments: [0, 1]) func `partitions without a metadata log are refused, not set aside`(place: Int) throws {
         try disks[place].createDirectory("orders-0")
-        #expect(try refusal().contains("\(disks[place].name) holds partitions, orders-0 for one"))
+        #expect(try refusal().contains("\(disks[place].name) holds partitions such as orders-0"))
     }
 
     @Test func `what is no partition is no past`() throws {

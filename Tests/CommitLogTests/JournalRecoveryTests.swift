@@ -64,7 +64,7 @@ struct JournalRecoveryTests {
         losePower(disk, journals)
         let error = #expect(throws: LogDirectoryError.self) { try Start(disk, journals: SimulatedDisk(name: "/elsewhere")) }
         #expect(error?.description.contains("/journals/journal-") ?? false)
-        #expect(error?.description.contains("removing") ?? false)
+        #expect(error?.description.contains("If the journal is lost, remove") ?? false)
         #expect(try Start(disk, journals: journals).openLog().endOffset == 10)
         losePower(disk, journals)
         try disk.remove("journal.properties")

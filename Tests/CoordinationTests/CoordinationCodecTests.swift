@@ -134,7 +134,7 @@ struct CoordinationCodecTests {
         #expect(throws: FieldError.unknownType(99, at: 1)) {
             try CoordinationTransaction(decoding: [0, 99])
         }
-        #expect("\(FieldError.unknownVersion(1, at: 0))".contains("later version"))
+        #expect("\(FieldError.unknownVersion(1, at: 0))".contains("newer release"))
     }
 
     @Test func `a count beyond the bytes at hand reserves nothing`() {
@@ -152,7 +152,7 @@ struct CoordinationCodecTests {
         for count in bytes.indices {
             #expect(throws: FieldError.self) { try decode(Array(bytes[..<count])) }
         }
-        #expect(throws: FieldError.malformed(at: bytes.count, "bytes left over")) {
+        #expect(throws: FieldError.malformed(at: bytes.count, "unexpected trailing bytes")) {
             try decode(bytes + [0])
         }
     }

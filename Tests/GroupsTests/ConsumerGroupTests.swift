@@ -69,7 +69,7 @@ struct ConsumerGroupTests {
         }
         #expect(a.owned.count == 4)
         #expect(beat(&b, fixture).errorCode == ErrorCode.unknownMemberId.rawValue)
-        #expect(fixture.shard.rebalances(of: "g").contains { $0.cause.contains("was not heard of") })
+        #expect(fixture.shard.rebalances(of: "g").contains { $0.cause.contains("sent no heartbeat") })
     }
 
     @Test func `who does not let go in time is out`() {

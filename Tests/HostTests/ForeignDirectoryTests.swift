@@ -91,7 +91,7 @@ struct ForeignDirectoryTests {
         let error = #expect(throws: SettingsProblems.self) {
             try Node.checkDirectories(settings(["b", "a"]))
         }
-        #expect(error?.description.contains("the first of log.dirs") == true)
+        #expect(error?.description.contains("the first entry of log.dirs") == true)
     }
 
     @Test func `a replaced first disk is formatted and the second keeps its partitions`() throws {

@@ -95,7 +95,7 @@ import Testing
         let error = #expect(throws: SettingsProblems.self) { try make(["http.listener=127.0.0.1:\(other.port)"]) }
         #expect(
             error?.description == "http.listener: cannot listen on HTTP://127.0.0.1:\(other.port): the port is in use; "
-                + "stop the other program or take another port")
+                + "stop the other program or choose another port")
         try start().stop()
     }
 

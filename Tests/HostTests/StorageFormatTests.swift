@@ -86,11 +86,11 @@ struct StorageFormatTests {
         #expect(found.count == 3)
         #expect(
             found[1].hasPrefix(
-                "file-2: \(directory.path)/2a is formatted already, for broker 2 of cluster \(before!.clusterID); nothing was"
+                "file-2: \(directory.path)/2a is already formatted for broker 2 of cluster \(before!.clusterID); nothing was"
             ))
         let lines = try format(try members(3), seed: 5) { $0.ignoresFormatted = true }
         #expect(lines.count == 3)
-        #expect(lines.allSatisfy { $0.hasSuffix("it is left as it is.") })
+        #expect(lines.allSatisfy { $0.hasSuffix("; skipped.") })
         #expect(try identity("2a") == before)
     }
 
@@ -100,7 +100,7 @@ struct StorageFormatTests {
         #expect(found.count == 2)
         #expect(
             found[0].hasPrefix(
-                "file-2: cannot be among the first voters of a new cluster together with file-1"))
+                "file-2: cannot form a new cluster with file-1"))
         #expect(try identity("2a") == nil)
         // They can join its cluster.
         let cluster = try #require(try identity("1a")?.clusterID)
@@ -109,8 +109,8 @@ struct StorageFormatTests {
             $0.clusterID = cluster
             $0.voters = .none
         }
-        #expect(lines.first?.hasSuffix("it is left as it is.") == true)
-        #expect(lines.last == "Cluster \(cluster); the voters are learned from the members that are there.")
+        #expect(lines.first?.hasSuffix("; skipped.") == true)
+        #expect(lines.last == "Cluster \(cluster); the broker discovers the voters when it joins.")
         #expect(try identity("3a")?.clusterID == cluster)
     }
 
@@ -133,7 +133,7 @@ struct StorageFormatTests {
         let lines = try format(try members(2))
         #expect(try identity("1a") == drawn)
         #expect(try identity("2b")?.clusterID == "c1")
-        #expect(lines[0].hasSuffix("directory.id \(drawn.directoryID) (which it had)."))
+        #expect(lines[0].hasSuffix("directory.id \(drawn.directoryID) (unchanged)."))
         #expect(lines.last?.contains("1@127.0.0.1:9001:\(drawn.directoryID)") == true)
     }
 
@@ -151,11 +151,11 @@ struct StorageFormatTests {
         // A broker that is not named, an observer that is, and doubles.
         #expect(
             try problems([try member(3, of: 3)]) { $0.voters = .given(given) }.first?.contains(
-                "does not name broker 3") == true)
+                "does not list broker 3") == true)
         #expect(
             try problems([try member(1, of: 2, ["process.roles=broker"])]) { $0.voters = .given(given) }
                 .first?
-                .contains("does not vote") == true)
+                .contains("lacks the controller role") == true)
         #expect(
             try problems([try member(1, of: 1)]) { $0.voters = .given([given[0], given[0]]) }.count == 2)
     }
@@ -172,7 +172,7 @@ struct StorageFormatTests {
         #expect(found.count == 1)
         #expect(
             found[0].contains(
-                "is one of several: its quorum is to be found at 2@127.0.0.1:9002, 3@127.0.0.1:9003 too"))
+                "the quorum also includes 2@127.0.0.1:9002, 3@127.0.0.1:9003."))
         #expect(try problems([try member(1, of: 3), try member(2, of: 3)]).count == 2)
         #expect(try identity("1a") == nil)
     }
@@ -184,11 +184,11 @@ struct StorageFormatTests {
         let other = try member(2, of: 2)
         #expect(
             try problems([portless, other]) == [
-                "file-1: CONTROLLER has port 0; the other voters must know its port beforehand"
+                "file-1: CONTROLLER has port 0. Set a fixed port so that the other voters can connect"
             ])
         let deaf = try member(1, of: 1, ["listeners=PLAINTEXT://127.0.0.1:0"])
         #expect(
-            try problems([deaf, other]).first?.hasPrefix("file-1: has no listener for the other voters")
+            try problems([deaf, other]).first?.hasPrefix("file-1: no controller listener is configured")
                 == true)
     }
 
@@ -221,7 +221,7 @@ struct StorageFormatTests {
         let other = try member(
             4, of: 2,
             ["process.roles=broker", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=\(directory.path)/p"])
-        #expect(try problems([other]).first?.contains("does not vote (process.roles)") == true)
+        #expect(try problems([other]).first?.contains("is not a voter (process.roles)") == true)
     }
 
     @Test func `a broker that is one of several does not start on a directory that is not formatted`() throws

@@ -80,13 +80,13 @@ import Testing
         #expect(watched.notes.count == 1)
         #expect(watched.notes[0].hasPrefix("program 1 (pid "))
         #expect(
-            watched.notes[0].hasSuffix(") ended with code 3 before it was ready; its last lines are above"))
+            watched.notes[0].hasSuffix(") exited with code 3 before it was ready; see its output above"))
     }
 
     @Test func `a program that cannot be run is one that ends before it is ready`() {
         let watched = Watched([""], path: "/nowhere/sh") { _, _ in }
         #expect(watched.run() == 1)
-        #expect(watched.notes.first?.contains("ended with code 127 before it was ready") == true)
+        #expect(watched.notes.first?.contains("exited with code 127 before it was ready") == true)
     }
 
     @Test func `one that is killed later is told of, and the others go on`() {
@@ -101,7 +101,7 @@ import Testing
         #expect(watched.run() == 0)
         #expect(watched.notes.count == 1)
         #expect(watched.notes[0].hasPrefix("program 1 (pid "))
-        #expect(watched.notes[0].hasSuffix(") was ended by signal 9 (Killed); 1 go on"))
+        #expect(watched.notes[0].hasSuffix(") was killed by signal 9 (Killed); 1 still running"))
     }
 
     @Test func `when none is left it ends too`() {
@@ -109,7 +109,7 @@ import Testing
             if let pid = Self.pid(event, of: 0) { kill(pid, SIGTERM) }
         }
         #expect(watched.run() == 1)
-        #expect(watched.notes.first?.hasSuffix("was ended by signal 15 (Terminated); none is left") == true)
+        #expect(watched.notes.first?.hasSuffix("was killed by signal 15 (Terminated); no brokers are running") == true)
     }
 
     @Test func `one that is killed is started again where that is wanted`() {
@@ -119,7 +119,7 @@ import Testing
         }
         #expect(watched.run() == 0)
         #expect(watched.notes.count == 2)
-        #expect(watched.notes.allSatisfy { $0.hasSuffix("(Killed); it is started again") })
+        #expect(watched.notes.allSatisfy { $0.hasSuffix("(Killed); restarting it") })
         let pids = watched.events.compactMap { Self.pid($0, of: 0) }
         #expect(Set(pids).count == 3)
     }

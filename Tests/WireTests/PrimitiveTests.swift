@@ -53,7 +53,7 @@ struct NumberTests {
         #expect(error?.reason == .truncated(wanted: 4))
         #expect(error?.position == 1)
         #expect(error?.field == "Example.field")
-        #expect(error?.description == "Example.field at byte 1: 4 bytes wanted, but the frame ends")
+        #expect(error?.description == "Example.field at byte 1: the frame is truncated; expected 4 bytes")
         #expect(at == 1)
     }
 }

@@ -31,7 +31,7 @@ extension Disk {
         defer { close(file) }
         let count = try size(file)
         guard count <= wholeBytesMax else {
-            throw DiskError(.corrupt, "read", path, detail: "\(count) bytes are more than such a file can have")
+            throw DiskError(.corrupt, "read", path, detail: "the file is too large: \(count) bytes")
         }
         return try readBytes(file, at: 0, count: Int(count))
     }

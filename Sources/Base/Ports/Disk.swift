@@ -125,6 +125,17 @@ package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
     package var isResourceShortage: Bool { reason == .noSpace || reason == .tooManyOpenFiles }
 
     package var description: String {
-        "\(operation) \(path): \(reason)\(detail.isEmpty ? "" : " (\(detail))")"
+        let cause: String =
+            switch reason {
+            case .noSpace: "out of disk space"
+            case .notFound: "not found"
+            case .exists: "already exists"
+            case .corrupt: "corrupt"
+            case .wouldWait: "not in the page cache"
+            case .offline: "offline"
+            case .tooManyOpenFiles: "out of file descriptors"
+            case .io(let code): detail.isEmpty ? "failed with errno \(code)" : "failed"
+            }
+        return "\(operation) \(path): \(cause)\(detail.isEmpty ? "" : " (\(detail))")"
     }
 }

@@ -12,11 +12,11 @@ package enum FieldError: Error, Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .unknownType(let type, let at):
-            "unknown type \(type) at byte \(at): it was written by a later version of this program"
+            "unknown type \(type) at byte \(at): written by a newer release"
         case .unknownVersion(let version, let at):
-            "unknown version \(version) at byte \(at): it was written by a later version of this program"
-        case .truncated(let at): "it ends at byte \(at), in the middle of a field"
-        case .malformed(let at, let why): "it is wrong at byte \(at): \(why)"
+            "unknown version \(version) at byte \(at): written by a newer release"
+        case .truncated(let at): "truncated in the middle of a field at byte \(at)"
+        case .malformed(let at, let why): "malformed at byte \(at): \(why)"
         }
     }
 }

@@ -15,7 +15,7 @@ package struct FieldReader {
 
     /// What everything ends with.
     package func end() throws(FieldError) {
-        if !isAtEnd { throw malformed("bytes left over") }
+        if !isAtEnd { throw malformed("unexpected trailing bytes") }
     }
 
     /// The number of a type.
@@ -54,7 +54,7 @@ package struct FieldReader {
             value |= (byte & 0x7F) << shift
             if byte < 0x80 { return value }
         }
-        throw .malformed(at: start, "a number of more than 64 bits")
+        throw .malformed(at: start, "varint exceeds 64 bits")
     }
 
     package mutating func zigzag64() throws(FieldError) -> Int64 {
@@ -65,7 +65,7 @@ package struct FieldReader {
     package mutating func zigzag32() throws(FieldError) -> Int32 {
         let start = at
         guard let value = Int32(exactly: try zigzag64()) else {
-            throw .malformed(at: start, "a number of more than 32 bits")
+            throw .malformed(at: start, "varint exceeds 32 bits")
         }
         return value
     }
@@ -92,7 +92,7 @@ package struct FieldReader {
         let start = at
         let number = try integer(Value.RawValue.self)
         guard let value = Value(rawValue: number) else {
-            throw .malformed(at: start, "\(number) is no \(name)")
+            throw .malformed(at: start, "\(number) is not a valid \(name)")
         }
         return value
     }
@@ -102,7 +102,7 @@ package struct FieldReader {
         switch try byte() {
         case 0: return false
         case 1: return true
-        case let byte: throw .malformed(at: at - 1, "\(byte) is no boolean")
+        case let byte: throw .malformed(at: at - 1, "\(byte) is not a valid boolean")
         }
     }
 
@@ -117,7 +117,7 @@ package struct FieldReader {
         let count = try count(itemBytesMin: 1)
         defer { at += count }
         guard let text = String(validating: bytes[at..<at + count], as: UTF8.self) else {
-            throw .malformed(at: start, "text that is not UTF-8")
+            throw .malformed(at: start, "invalid UTF-8")
         }
         return text
     }

@@ -21,14 +21,14 @@ extension BrokerStart {
         }
         for disk in disks.dropFirst() where disk.exists(log) {
             throw StartError(
-                "The metadata log, \(log), is in \(disk.name) and not in \(first.name), the first of log.dirs: "
-                    + "name \(disk.name) first, as before.")
+                "The metadata log (\(log)) is in \(disk.name), but the first entry of log.dirs is \(first.name). "
+                    + "List \(disk.name) first.")
         }
         for disk in disks where isAlone {
             guard let partition = try? LogDirectory.partitions(on: disk).first else { continue }
             throw StartError(
-                "\(first.name), the first of log.dirs, has no metadata log, \(log), but \(disk.name) holds partitions, "
-                    + "\(partition) for one: bring the metadata log back, or begin with directories that hold none.")
+                "\(first.name), the first entry of log.dirs, has no metadata log (\(log)), but \(disk.name) holds partitions "
+                    + "such as \(partition). Restore the metadata log, or start with empty log directories.")
         }
     }
 }

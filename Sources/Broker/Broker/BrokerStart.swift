@@ -35,7 +35,7 @@ package struct BrokerStart: Sendable {
         let opened = try Self.openDirectories(disks, journals.isEmpty ? disks : journals, config, clusterID, &random)
         guard let first = opened.first, let directory = first.directory else {
             throw StartError(
-                "The first log directory, \(disks.first?.name ?? "none"), cannot be used, and it holds the metadata log: "
+                "Cannot use the first log directory, \(disks.first?.name ?? "none"), which holds the metadata log: "
                     + (opened.first?.failure ?? "log.dirs is empty"))
         }
         self.opened = opened
@@ -104,7 +104,7 @@ package struct BrokerStart: Sendable {
     private static func describe(_ error: LogDirectoryError) -> String {
         switch error {
         case .disk(let error) where error.reason == .noSpace:
-            "\(error). After a crash a start completes the logs' files, and there is no room for that: free some space and start again. Nothing is lost."
+            "\(error). There is not enough disk space to replay the journal after an unclean shutdown. Free some space and restart; no data was lost."
         case .disk(let error): "\(error)"
         case .mismatch, .damaged, .journalMissing: "\(error)"
         }

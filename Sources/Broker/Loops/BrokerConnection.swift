@@ -97,8 +97,8 @@ package final class BrokerConnection {
     /// The queue an answer is written to. Call `replyWritten` behind it.
     package func queue(for sequence: UInt64) -> OutputQueue {
         if sequence == nextReply { return output }
-        invariant(sequence > nextReply, "answered twice: \(sequence), next is \(nextReply)")
-        invariant(early[sequence] == nil, "answered twice: \(sequence)")
+        invariant(sequence > nextReply, "duplicate response for request \(sequence); the next is \(nextReply)")
+        invariant(early[sequence] == nil, "duplicate response for request \(sequence)")
         let queue = OutputQueue()
         early[sequence] = queue
         return queue

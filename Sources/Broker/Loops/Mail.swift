@@ -94,7 +94,7 @@ package enum Mail: Sendable {
 
     /// Work is through: for the loop that asked for it.
     package init(worked work: any Work, to loop: LoopID) {
-        invariant(loop != .quorum, "the quorum loop asks for no work")
+        invariant(loop != .quorum, "the quorum loop must not submit background work")
         self = loop == .control ? .control(.worked(work)) : .data(.worked(work), to: loop)
     }
 }

@@ -102,7 +102,7 @@ package final class OutputQueue {
                 left -= taken
             } else {
                 let end = regionsSent < regions.count ? regions[regionsSent].at - sent : byteCount
-                invariant(end > 0, "more bytes were sent than there were: \(left) of \(count)")
+                invariant(end > 0, "sent \(count) bytes, \(left) more than were queued")
                 let taken = min(left, end)
                 head += taken
                 left -= taken

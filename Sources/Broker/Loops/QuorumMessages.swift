@@ -41,5 +41,5 @@ package enum QuorumNews: Sendable {
 
 extension QuorumNews {
     /// The sentence for commands that nobody can take just now.
-    package static let noLeader = MetadataError(.notController, "No leader of the quorum can be reached; try again.")
+    package static let noLeader = MetadataError(.notController, "The quorum leader is unreachable. Check that a majority of the voters is running, and retry.")
 }

@@ -114,7 +114,7 @@ package struct LeaderReplica: Sendable {
     package mutating func step(_ event: Event) -> [Effect] {
         switch event {
         case .appended(let end):
-            invariant(end >= endOffset, "log end went back: \(endOffset) -> \(end)")
+            invariant(end >= endOffset, "log end offset decreased: \(endOffset) -> \(end)")
             endOffset = end
         case .synced(let upTo):
             invariant(upTo <= endOffset, "synced up to \(upTo), the log ends at \(endOffset)")
@@ -136,7 +136,7 @@ package struct LeaderReplica: Sendable {
         case .startMoved(let start):
             startOffset = start
             if start > highWatermark {
-                invariant(start <= endOffset, "log start \(start) behind the log end \(endOffset)")
+                invariant(start <= endOffset, "log start \(start) is after the log end \(endOffset)")
                 highWatermark = start
                 return [.advanceHighWatermark(to: start)]
             }

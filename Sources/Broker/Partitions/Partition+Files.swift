@@ -98,8 +98,8 @@ extension Partition {
             // `become` takes the same lock first: only `takeOffline` changes the role while records are written.
             let (refusal, epoch) = standing.withLock { ($0.refusalToWrite(id), $0.leaderEpoch) }
             if let refusal { return Appended(failure: refusal) }
-            if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "\(id) was led elsewhere meanwhile")) }
-            guard let log = files.log else { invariantFailed("\(id) is led without a log") }
+            if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "the leader of \(id) has changed")) }
+            guard let log = files.log else { invariantFailed("the leader replica of \(id) has no log") }
             let before = LogEnd(log)
             do throws(DiskError) {
                 try log.append(&items, leaderEpoch: epoch, now: now)

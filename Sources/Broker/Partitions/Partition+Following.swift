@@ -54,7 +54,7 @@ extension Partition {
         }
         return files.withLock { files in
             guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else {
-                return Appended(failure: Failure(code: .fencedLeaderEpoch, message: "\(id) has another leader by now"))
+                return Appended(failure: Failure(code: .fencedLeaderEpoch, message: "the leader of \(id) has changed"))
             }
             let before = LogEnd(log)
             do throws(LogError) {

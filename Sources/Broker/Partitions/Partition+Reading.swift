@@ -60,7 +60,7 @@ extension Partition {
             ($0.refusal(id, epoch: currentEpoch, followerWillDo: followerWillDo), $0.reader, $0.highWatermark, $0.leaderEpoch)
         }
         if let refusal { return Read(error: refusal.code, message: refusal.message) }
-        guard let reader else { invariantFailed("\(id) is led without a log") }
+        guard let reader else { invariantFailed("the leader replica of \(id) has no log") }
         var read = Read()
         read.highWatermark = highWatermark
         read.lastStableOffset = reader.lastStableOffset(highWatermark: highWatermark)
@@ -102,7 +102,7 @@ extension Partition {
     /// A follower takes what it is given: it must be of the history that was compared with its own.
     private func forFollower(_ read: consuming Read, _ reader: LogReader, _ epoch: LeaderEpoch) -> Read {
         guard let notice = removalNotice(in: epoch, of: reader) else {
-            return Read(error: .notLeaderOrFollower, message: "\(id) has another leader by now")
+            return Read(error: .notLeaderOrFollower, message: "the leader of \(id) has changed")
         }
         read.removals = notice
         return read
@@ -141,7 +141,7 @@ extension Partition {
     package func bounds(currentEpoch: LeaderEpoch, followerWillDo: Bool = false) throws(Failure) -> Bounds {
         let outcome: Result<Bounds, Failure> = standing.withLock { standing in
             if let refusal = standing.refusal(id, epoch: currentEpoch, followerWillDo: followerWillDo) { return .failure(refusal) }
-            guard let reader = standing.reader else { invariantFailed("\(id) is led without a log") }
+            guard let reader = standing.reader else { invariantFailed("the leader replica of \(id) has no log") }
             return .success(
                 Bounds(
                     startOffset: reader.startOffset, highWatermark: standing.highWatermark,

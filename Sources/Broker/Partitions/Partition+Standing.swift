@@ -246,7 +246,7 @@ extension Partition {
         /// Why nobody may write here now.
         func refusalToWrite(_ id: TopicPartition) -> Failure? {
             if let refusal = refusal(id) { return refusal }
-            return isClosing ? Failure(code: .notLeaderOrFollower, message: "\(id) goes to another log directory at this moment") : nil
+            return isClosing ? Failure(code: .notLeaderOrFollower, message: "\(id) is moving to another log directory") : nil
         }
 
         /// Why a client must not write or read here now; nil when it may.
@@ -258,7 +258,7 @@ extension Partition {
             case .follower(let leader):
                 return Failure(
                     code: .notLeaderOrFollower,
-                    message: leader == .none ? "\(id) has no leader now" : "broker \(leader) leads \(id)")
+                    message: leader == .none ? "\(id) has no leader" : "broker \(leader) leads \(id)")
             case .leader: return wrongEpoch(epoch, id)
             }
         }

@@ -101,7 +101,7 @@ package struct SyncOutcome: Sendable {
         // write, and room that comes back does not bring it back.
         self.error = error.map {
             $0.reason == .noSpace
-                ? DiskError(.offline, $0.operation, $0.path, detail: "no space was left for what was written") : $0
+                ? DiskError(.offline, $0.operation, $0.path, detail: "the disk ran out of space during write-back") : $0
         }
     }
 }

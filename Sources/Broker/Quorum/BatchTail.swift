@@ -17,7 +17,7 @@ struct BatchTail {
     init(bytesMax: Int) { self.bytesMax = bytesMax }
 
     mutating func add(_ bytes: [UInt8], from: Offset, end: Offset) {
-        invariant(pieces.last.map { $0.end == from } ?? true, "a gap before \(from)")
+        invariant(pieces.last.map { $0.end == from } ?? true, "gap in the cached batches before offset \(from)")
         pieces.append(Piece(from: from, end: end, bytes: bytes))
         byteCount += bytes.count
         while byteCount > bytesMax, first < pieces.count - 1 {

@@ -7,7 +7,7 @@ import Vocabulary
 extension QuorumMember {
     func addVoter(_ message: AddRaftVoterRequest, _ request: ControlRequest) {
         guard message.clusterId == nil || message.clusterId == clusterID else {
-            return ended(request, .quorum(.refused(.inconsistentClusterId, "This is cluster \(clusterID).")))
+            return ended(request, .quorum(.refused(.inconsistentClusterId, "The cluster id in the request does not match this cluster's, \(clusterID).")))
         }
         guard let listener = message.listeners.first, message.voterId >= 0 else {
             return ended(request, .quorum(.refused(.invalidRequest, "A voter needs an id and a listener.")))
@@ -19,7 +19,7 @@ extension QuorumMember {
 
     func removeVoter(_ message: RemoveRaftVoterRequest, _ request: ControlRequest) {
         guard message.clusterId == nil || message.clusterId == clusterID else {
-            return ended(request, .quorum(.refused(.inconsistentClusterId, "This is cluster \(clusterID).")))
+            return ended(request, .quorum(.refused(.inconsistentClusterId, "The cluster id in the request does not match this cluster's, \(clusterID).")))
         }
         let key = ReplicaKey(id: BrokerID(message.voterId), directory: message.voterDirectoryId)
         questions.ask(.quorum(.removeVoter(key)), for: .kafka(request))

@@ -19,12 +19,12 @@ enum CheckedText {
         }
         let covered = text[..<mark.lowerBound]
         guard text[mark.upperBound...].hasPrefix("\(checksum(String(covered)))\n") else {
-            throw QuorumError("\(name) fails its checksum")
+            throw QuorumError("\(name) has a checksum mismatch")
         }
         var lines: [(name: Substring, value: Substring)] = []
         for line in covered.split(separator: "\n") {
             let field = line.split(separator: "=", maxSplits: 1)
-            guard field.count == 2 else { throw QuorumError("\(name): the line '\(line)' is none of ours") }
+            guard field.count == 2 else { throw QuorumError("\(name) has the malformed line '\(line)'") }
             lines.append((field[0], field[1]))
         }
         return lines

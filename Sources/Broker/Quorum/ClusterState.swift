@@ -31,7 +31,7 @@ package final class ClusterState {
 
     /// - Returns: what it changed in the znode tree.
     func apply(_ logged: LoggedEntry) -> [ZnodeChange] {
-        invariant(logged.offset == applied, "entry \(logged.offset) is applied at \(applied)")
+        invariant(logged.offset == applied, "applying entry \(logged.offset), expected entry \(applied)")
         applied = logged.offset + 1
         timestamp = logged.timestamp
         guard case .transaction(let transaction) = logged.entry else { return [] }

@@ -62,7 +62,7 @@ extension DescribeQuorumResponse {
             errorMessage = message
             data.errorCode = code.rawValue
             data.errorMessage = message
-        case .done: invariantFailed("a description is missing")
+        case .done: invariantFailed("the DescribeQuorum result has no description")
         }
         var topic = TopicData()
         topic.topicName = TopicName.clusterMetadata

@@ -12,7 +12,7 @@ enum HardStateFile {
 
     static func encode(_ state: HardState) -> [UInt8] {
         let copy = encodeCopy(state)
-        invariant(copy.count <= copyAt, "a state of \(copy.count) bytes")
+        invariant(copy.count <= copyAt, "quorum-state is too large: \(copy.count) bytes")
         return copy + Array(repeating: UInt8(ascii: "\n"), count: copyAt - copy.count) + copy
     }
 
@@ -47,20 +47,20 @@ enum HardStateFile {
         for (name, value) in try CheckedText.decode(bytes, of: "quorum-state") {
             switch name {
             case "version":
-                guard value == "1" else { throw QuorumError("quorum-state is of version \(value), and not 1") }
+                guard value == "1" else { throw QuorumError("quorum-state has the unsupported version \(value); expected 1") }
             case "term":
-                guard let term = Int32(value) else { throw QuorumError("'\(value)' is no term") }
+                guard let term = Int32(value) else { throw QuorumError("quorum-state has the invalid term '\(value)'") }
                 state.term = LeaderEpoch(term)
             case "voted.for":
-                guard let key = ReplicaKey(text: value) else { throw QuorumError("'\(value)' is no replica") }
+                guard let key = ReplicaKey(text: value) else { throw QuorumError("quorum-state has the invalid replica '\(value)'") }
                 state.votedFor = key
             case "owes":
                 let parts = value.split(separator: "/")
                 guard parts.count == 2, let end = Int64(parts[0]), let term = Int32(parts[1]) else {
-                    throw QuorumError("'\(value)' is no position")
+                    throw QuorumError("quorum-state has the invalid log position '\(value)'")
                 }
                 state.owes = LogPosition(end: Offset(end), term: LeaderEpoch(term))
-            default: throw QuorumError("quorum-state: the line '\(name)=\(value)' is none of ours")
+            default: throw QuorumError("quorum-state has the unknown entry '\(name)=\(value)'")
             }
         }
         return state

@@ -25,7 +25,7 @@ final class IncomingSnapshot {
     /// - Returns: what it says, with the last piece: it is whole and durable then.
     /// - Throws: `SnapshotDamage` when it came damaged.
     func add(_ chunk: SnapshotChunk, _ bytes: [UInt8]) throws -> SnapshotState? {
-        invariant(chunk.snapshot == id, "a piece of \(chunk.snapshot) comes in the middle of \(id)")
+        invariant(chunk.snapshot == id, "received a chunk of snapshot \(chunk.snapshot) while receiving snapshot \(id)")
         try disk.writeBytes(bytes, to: file, at: chunk.position)
         guard chunk.position + Int64(chunk.count) == chunk.total else { return nil }
         // Waits for the disk; it happens once in a replica's catching up.

@@ -23,7 +23,7 @@ package struct JoinAsk {
     init(from input: inout FieldReader) throws(FieldError) {
         let start = input.at
         guard case .registerBroker(let broker) = try MetadataCommand(decoding: try input.encoded()) else {
-            throw .malformed(at: start, "another command than a broker's registration")
+            throw .malformed(at: start, "expected a broker registration")
         }
         self.broker = broker
         password = SessionPassword(high: try input.integer(UInt64.self), low: try input.integer(UInt64.self))

@@ -39,7 +39,7 @@ struct LogOpening {
         var start = RecoveryStart(recoveryPoint: recoveryFile.point, clean: directory.wasClean)
         if try !disk.list(QuorumLog.directory).contains(where: { $0.name.hasSuffix(".log") }) {
             if let point = start.recoveryPoint, point > snapshot.end {
-                try lost(point, "its segments are gone")
+                try lost(point, "the segment files are missing")
             }
             try recoveryFile.willCut(to: snapshot.end)
             let log = try Log.create(
@@ -55,7 +55,7 @@ struct LogOpening {
                 warnings += report.warnings
                 return try finish(QuorumLog(log: log, disk: disk, recoveryFile: recoveryFile), start)
             } catch LogError.corrupted(let path, let offset, let position, let detail) {
-                let what = "\(path) is damaged at position \(position), offset \(offset): \(detail)"
+                let what = "\(path) is corrupt at position \(position), offset \(offset): \(detail)"
                 guard repairs else { throw QuorumError(what) }
                 let damage = Log.Damage(path: path, position: position, offset: offset)
                 let end = try Log.endMax(disk: disk, topicPartition: place, behind: damage, now: now)
@@ -69,14 +69,14 @@ struct LogOpening {
 
     private mutating func finish(_ log: QuorumLog, _ start: RecoveryStart) throws -> QuorumLog {
         if let point = start.recoveryPoint, log.endOffset < point, point > snapshot.end {
-            try lost(point, "it ends at \(log.endOffset), though all below \(point) was synced")
+            try lost(point, "the log ends at offset \(log.endOffset), but was fsynced up to \(point)")
             // What comes back may be less: nobody else has what was not committed.
             try log.willCut(to: log.endOffset)
         }
         // A snapshot came whole, and the crash came before the log had made room for it.
         if log.endOffset < snapshot.end { try log.restart(at: snapshot.end, now: now) }
         if log.startOffset > snapshot.end {
-            try lost(log.endOffset, "it begins at \(log.startOffset), and the newest snapshot ends at \(snapshot.end)")
+            try lost(log.endOffset, "the log starts at offset \(log.startOffset), but the newest snapshot ends at \(snapshot.end)")
             try log.restart(at: snapshot.end, now: now)
         }
         try leadUp(log)
@@ -97,7 +97,7 @@ struct LogOpening {
         } catch let error where !Self.isDamage(error) {
             throw error  // What cannot be read now may be sound.
         } catch {
-            try lost(log.endOffset, "what leads up to the snapshot cannot be read: \(error)")
+            try lost(log.endOffset, "cannot read the entries before the snapshot: \(error)")
         }
         try log.restart(at: snapshot.end, now: now)
     }
@@ -140,7 +140,7 @@ struct LogOpening {
     private mutating func lost(_ end: Offset, _ why: String) throws {
         guard repairs else { throw QuorumError(why) }
         guard end > snapshot.end else {
-            return warnings.append("\(why); the snapshot stands for all of that")
+            return warnings.append("\(why); the snapshot covers the lost entries")
         }
         try owe(end, why)
     }
@@ -151,7 +151,7 @@ struct LogOpening {
         try directory.disk.replaceWhole(
             HardStateFile.path, HardStateFile.encode(hardState), directory: QuorumLog.directory)
         warnings.append(
-            "\(why); what is missing up to offset \(end) comes back from the other voters, and until then this one has no vote"
+            "\(why); this broker cannot lead the quorum until it has fetched the missing entries up to offset \(end) from the other voters"
         )
     }
 

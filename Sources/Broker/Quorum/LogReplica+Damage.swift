@@ -13,7 +13,7 @@ extension LogReplica {
         if offset >= committed { return giveUp(from: offset, error) }
         if !snapshots.replacesDamage {
             turn.log(
-                .error, "An entry of the metadata log cannot be read; a snapshot takes its place.",
+                .error, "Cannot read a metadata log entry; replacing it with a snapshot.",
                 [("offset", String(offset.value)), ("reason", "\(error)")])
         }
         snapshots.replacesDamage = true
@@ -26,7 +26,7 @@ extension LogReplica {
         guard voters.voters.count > 1 else { return fail("\(error)") }
         let end = log.soundEnd(from: offset)
         turn.log(
-            .error, "An entry of the metadata log cannot be read; it and what follows comes back from the other voters.",
+            .error, "Cannot read a metadata log entry; truncating the log and fetching the rest from the other voters.",
             [("offset", String(end.value)), ("log.end.offset", String(log.endOffset.value)), ("reason", "\(error)")])
         var state = persisted
         let owes = LogPosition(end: log.endOffset, term: state.term)

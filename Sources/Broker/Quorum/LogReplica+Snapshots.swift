@@ -46,11 +46,11 @@ extension LogReplica {
     /// Begins a snapshot of all that is applied; `snapshotEnded` tells what came of it.
     /// - Returns: nil when it has begun, or the reason why it has not.
     func takeSnapshot(of state: ClusterState) -> String? {
-        guard snapshots.inMaking == nil else { return "A snapshot is being taken already." }
+        guard snapshots.inMaking == nil else { return "A snapshot is already in progress." }
         guard state.applied > snapshots.newest.end || snapshots.isReplacementDue else {
             return "Nothing has changed since the last snapshot."
         }
-        guard let id = raft.position(at: state.applied) else { return "Nothing is applied yet." }
+        guard let id = raft.position(at: state.applied) else { return "No metadata has been applied yet." }
         let keepsTerms = state.metadata.committed.metadataVersion >= .verifiedStorage
         let header = SnapshotFile.Header(
             id: id, timestamp: state.timestamp, voters: raft.voterSet(asOf: state.applied),
@@ -75,7 +75,7 @@ extension LogReplica {
         // The leader's came meanwhile, and reaches further.
         guard snapshot.id.end >= snapshots.newest.end else {
             snapshot.discard()
-            return tell(.snapshotEnded(.success("A snapshot of the leader's that reaches further came meanwhile.")))
+            return tell(.snapshotEnded(.success("Discarded the snapshot because a newer one arrived from the leader.")))
         }
         do {
             try snapshot.publish()
@@ -99,7 +99,7 @@ extension LogReplica {
             ])
         tell(
             .snapshotEnded(
-                .success("Took a snapshot of all below offset \(snapshot.id.end), \(snapshot.byteCount) bytes.")))
+                .success("Took a snapshot at offset \(snapshot.id.end), \(snapshot.byteCount) bytes.")))
     }
 
     /// For want of room there is another try later; anything else is the disk's failure.
@@ -109,7 +109,7 @@ extension LogReplica {
         tell(.snapshotEnded(.failure(AdminRefusal("\(error)"))))
         guard error.isResourceShortage else { return fail("\(error)") }
         snapshots.fullUntil = turn.now.instant.adding(milliseconds: 10_000)
-        turn.log(.error, "There is no space for a snapshot.", [("reason", "\(error)")])
+        turn.log(.error, "Cannot write a snapshot: out of disk space or file descriptors.", [("reason", "\(error)")])
     }
 
     // MARK: - Sending one
@@ -119,9 +119,9 @@ extension LogReplica {
         do {
             if let bytes = try snapshots.read(chunk, for: key) { return bytes }
         } catch let damage as SnapshotDamage {
-            turn.log(.error, "A snapshot is damaged; a new one takes its place.", [("reason", "\(damage)")])
+            turn.log(.error, "A snapshot is corrupt; replacing it with a new one.", [("reason", "\(damage)")])
         } catch {
-            turn.log(.error, "A snapshot cannot be read.", [("reason", "\(error)")])
+            turn.log(.error, "Cannot read a snapshot.", [("reason", "\(error)")])
             return nil
         }
         if chunk.snapshot == snapshots.newest { snapshots.isWanted = true } else { snapshots.sendsNewest = true }
@@ -138,22 +138,22 @@ extension LogReplica {
     // MARK: - Taking one in
 
     func storeChunk(_ chunk: SnapshotChunk, _ bytes: [UInt8]?) {
-        guard let bytes, bytes.count == chunk.count else { invariantFailed("no piece is in hand") }
+        guard let bytes, bytes.count == chunk.count else { invariantFailed("the snapshot chunk's payload is missing or has the wrong size") }
         do {
             if chunk.position == 0 {
                 dropIncoming()
                 snapshots.incoming = try IncomingSnapshot(chunk.snapshot, on: log.disk)
             }
-            guard let incoming = snapshots.incoming else { invariantFailed("a piece of \(chunk.snapshot) comes unasked") }
+            guard let incoming = snapshots.incoming else { invariantFailed("unexpected chunk of snapshot \(chunk.snapshot)") }
             if let state = try incoming.add(chunk, bytes) {
                 snapshots.arrived = state
                 snapshots.incoming = nil
             }
             step(.chunkStored(chunk))
         } catch let error as DiskError where error.isResourceShortage {
-            drop(chunk, "There is no space for the leader's snapshot; it is asked for again.", error)
+            drop(chunk, "Cannot store the leader's snapshot: out of disk space or file descriptors. Retrying.", error)
         } catch let damage as SnapshotDamage {
-            drop(chunk, "The leader's snapshot came damaged; it is asked for again.", damage)
+            drop(chunk, "Received a corrupt snapshot from the leader; fetching it again.", damage)
         } catch let error as FieldError {
             dropIncoming()
             stop("\(UpgradeNeeded(error))")
@@ -177,7 +177,7 @@ extension LogReplica {
     /// The leader's snapshot takes the place of the log and of all that was applied.
     func installSnapshot(_ id: SnapshotID) {
         guard let state = snapshots.arrived, state.header.id == id else {
-            invariantFailed("no snapshot \(id) has arrived")
+            invariantFailed("snapshot \(id) was not received")
         }
         snapshots.arrived = nil
         do {
@@ -188,6 +188,6 @@ extension LogReplica {
         } catch {
             return fail("\(error)")
         }
-        turn.log(.info, "Took in the leader's snapshot.", [("offset", String(id.end.value))])
+        turn.log(.info, "Installed the leader's snapshot.", [("offset", String(id.end.value))])
     }
 }

@@ -22,9 +22,9 @@ extension LogReplica {
                 inHand = InHand(from: append.previous.end, end: append.end, bytes: payload)
             }
         case .snapshotChunk(let chunk):
-            guard payload.count == chunk.count else { return "a piece of a snapshot is cut off" }
+            guard payload.count == chunk.count else { return "the snapshot chunk has the wrong size" }
             inHand = InHand(from: 0, end: 0, bytes: payload)
-        default: guard payload.isEmpty else { return "bytes follow a message that has none" }
+        default: guard payload.isEmpty else { return "unexpected payload after the message" }
         }
         step(.received(message, from: key))
         inHand = nil
@@ -33,7 +33,7 @@ extension LogReplica {
 
     func appendReceived(from: Offset, end: Offset) {
         guard let inHand, inHand.from <= from, inHand.end >= end else {
-            invariantFailed("no entries \(from) to \(end) are in hand")
+            invariantFailed("entries \(from) to \(end) were not received")
         }
         do {
             let bytes = try inHand.bytes(from: from, end: end)
@@ -50,10 +50,10 @@ extension LogReplica {
     private func appendFailed(_ error: LogError) {
         switch error {
         case .disk(let error) where error.isResourceShortage:
-            turn.log(.error, "There is no space for the quorum's entries; they are asked for again.", [("reason", "\(error)")])
+            turn.log(.error, "Cannot append to the metadata log: out of disk space or file descriptors. Retrying.", [("reason", "\(error)")])
             fullUntil = turn.now.instant.adding(milliseconds: Self.fullMs)
         case .unfitting(let why):
-            turn.log(.error, "The leader's entries do not fit; they are asked for again.", [("reason", why)])
+            turn.log(.error, "Received invalid metadata log entries from the leader; fetching them again.", [("reason", why)])
         default: return fail("\(error)")
         }
         mustRestart = true
@@ -79,14 +79,14 @@ extension LogReplica {
         switch outgoing {
         case nil: break
         case .append(let message):
-            guard case .append(let append) = message.body else { invariantFailed("no append: \(message)") }
+            guard case .append(let append) = message.body else { invariantFailed("expected an append message: \(message)") }
             do throws(LogError) {
                 return .raft(message, payload: try log.read(from: append.previous.end, end: append.end))
             } catch {
                 unread = (append.previous.end, error)
             }
         case .snapshotChunk(let message):
-            guard case .snapshotChunk(let chunk) = message.body else { invariantFailed("no chunk: \(message)") }
+            guard case .snapshotChunk(let chunk) = message.body else { invariantFailed("expected a snapshot chunk: \(message)") }
             return snapshotBytes(chunk, to: key).map { .raft(message, payload: $0) }
         }
         if let unread { unreadable(unread.offset, unread.error) }
@@ -105,7 +105,7 @@ struct InHand {
     func bytes(from: Offset, end: Offset) throws(QuorumError) -> [UInt8] {
         if from == self.from, end == self.end { return bytes }
         guard let cut = try? LoggedEntry.range(of: bytes, from: from, end: end) else {
-            throw QuorumError("offset \(from) or \(end) lies within a batch")
+            throw QuorumError("offset \(from) or \(end) is not at a batch boundary")
         }
         return Array(bytes[cut])
     }

@@ -128,7 +128,7 @@ final class LogReplica {
         var entries: [LoggedEntry] = []
         while let first = pending.first, first.offset < raft.committed { entries.append(pending.removeFirst()) }
         committed = entries.last.map { $0.offset + 1 } ?? committed
-        invariant(committed == raft.committed, "committed up to \(raft.committed), and there are entries up to \(committed)")
+        invariant(committed == raft.committed, "Raft committed up to \(raft.committed), but the replica up to \(committed)")
         for entry in entries { committedTerms.append(entry) }
         news.append(.committed(entries))
     }
@@ -148,7 +148,7 @@ final class LogReplica {
             append([[Proposal(.leaderChange(me), at: turn.now.timestamp)]])
         case .becameFollower(let term, let leader):
             turn.log(
-                .info, leader == nil ? "No leader of the quorum is known." : "The quorum has a leader.",
+                .info, leader == nil ? "The quorum has no known leader." : "The quorum has a leader.",
                 [("leader.epoch", String(term.value)), ("leader.id", leader.map { "\($0.id)" } ?? "none")])
             news.append(.leaderChanged)
         case .readReady(let id, let index): news.append(.readReady(id: id, index: index))
@@ -171,8 +171,8 @@ final class LogReplica {
         guard let count = doubts[doubt, default: RepeatedLine()].occurred(at: turn.now.instant) else { return }
         let why =
             switch doubt {
-            case .implausibleTerm: "Ignored a broker that named a term to which no elections can have led."
-            case .stranger: "Ignored a broker that wants to move the quorum and is none of the voters known here."
+            case .implausibleTerm: "Ignored a Raft message with an implausibly high term."
+            case .stranger: "Ignored a Raft message from a broker that is not a known voter."
             }
         turn.log(
             .warning, why,
@@ -262,7 +262,7 @@ final class LogReplica {
         } catch {
             guard error.isResourceShortage else { return fail("\(error)") }
             turn.log(
-                .error, "There is no space for the quorum's entries; another broker may lead it.", [("reason", "\(error)")])
+                .error, "Cannot append to the metadata log: out of disk space or file descriptors. Another voter may take over as leader.", [("reason", "\(error)")])
             awaitsSpace = true
             fullUntil = turn.now.instant.adding(milliseconds: Self.fullMs)
             news.append(.resigned)
@@ -291,7 +291,7 @@ final class LogReplica {
         fullUntil = turn.now.instant.adding(milliseconds: Self.fullMs)
         guard raft.role != .leader, let space = try? log.disk.space(), space.available >= Self.spaceToLead else { return }
         awaitsSpace = false
-        turn.log(.info, "There is space for the quorum's entries again.")
+        turn.log(.info, "Disk space is available for the metadata log again.")
         restart()
     }
 
@@ -309,7 +309,7 @@ final class LogReplica {
         } catch {
             guard error.isResourceShortage else { return fail("\(error)") }
             turn.log(
-                .error, "There is no space for the quorum's state; this replica is silent until there is.",
+                .error, "Cannot write quorum-state: out of disk space or file descriptors. This broker sends no Raft messages until the write succeeds.",
                 [("reason", "\(error)")])
             silentUntil = turn.now.instant.adding(milliseconds: Self.silenceMs)
             mustRestart = true
@@ -327,7 +327,7 @@ final class LogReplica {
     }
 
     func truncate(to end: Offset) {
-        invariant(end >= committed, "a cut at \(end) would undo what is committed below \(committed)")
+        invariant(end >= committed, "truncating to \(end) would remove entries committed up to \(committed)")
         do throws(LogError) {
             try log.truncate(to: end, now: turn.now.timestamp)
             while let last = pending.last, last.offset >= end { pending.removeLast() }
@@ -374,7 +374,7 @@ final class LogReplica {
         failure = why
         turn.log(
             .critical,
-            "The log directory that holds the metadata log failed; the broker stops.",
+            "The log directory that holds the metadata log failed; shutting down.",
             [("reason", why)])
         news.append(.failed(why))
     }
@@ -383,7 +383,7 @@ final class LogReplica {
     func stop(_ why: String) {
         guard failure == nil else { return }
         failure = why
-        turn.log(.critical, "This broker cannot take part in the cluster, and stops.", [("reason", why)])
+        turn.log(.critical, "This broker cannot take part in the cluster; shutting down.", [("reason", why)])
         news.append(.stopped(why))
     }
 }

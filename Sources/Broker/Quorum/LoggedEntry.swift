@@ -21,24 +21,24 @@ struct LoggedEntry {
         while at < bytes.byteCount {
             let header = try BatchHeader(bytes, at: at)
             guard header.sizeInBytes <= bytes.byteCount - at, header.recordCount > 0 else {
-                throw QuorumError("the batch at offset \(next) is cut off")
+                throw QuorumError("the batch at offset \(next) is truncated")
             }
             let batch = bytes.extracting(at..<at + header.sizeInBytes)
             guard header.baseOffset == next, header.codec == .none else {
-                throw QuorumError("the batch at offset \(header.baseOffset) does not stand at \(next)")
+                throw QuorumError("expected an uncompressed batch at offset \(next), found base offset \(header.baseOffset)")
             }
             guard batchChecksumHolds(batch, header: header) else {
-                throw QuorumError("the batch at offset \(next) fails its checksum")
+                throw QuorumError("checksum mismatch in the batch at offset \(next)")
             }
             guard header.baseSequence < 0 || header.baseSequence == header.partitionLeaderEpoch else {
-                throw QuorumError("the batch at offset \(next) is of another term than it was written in")
+                throw QuorumError("the batch at offset \(next) has a corrupt leader epoch")
             }
             let payload = batch.extracting(BatchHeader.byteCount..<header.sizeInBytes)
             var cursor = 0
             for _ in 0..<header.recordCount {
                 let record = try readRecord(payload, &cursor)
                 guard header.offset(of: record) == next, let value = record.value else {
-                    throw QuorumError("the record at offset \(next) is none of ours")
+                    throw QuorumError("the record at offset \(next) is not a valid metadata log entry")
                 }
                 entries.append(
                     LoggedEntry(
@@ -48,7 +48,7 @@ struct LoggedEntry {
                 next += 1
             }
             guard header.nextOffset == next else {
-                throw QuorumError("the batch at offset \(header.baseOffset) has gaps")
+                throw QuorumError("the batch at offset \(header.baseOffset) has offset gaps")
             }
             at += header.sizeInBytes
         }
@@ -83,7 +83,7 @@ struct LoggedEntry {
             end = header.nextOffset
             at += header.sizeInBytes
         }
-        guard end >= 0, at == bytes.byteCount else { throw .unfitting("a batch in the metadata log is cut off") }
+        guard end >= 0, at == bytes.byteCount else { throw .unfitting("a batch in the metadata log is truncated") }
         return Offset(end)
     }
 }

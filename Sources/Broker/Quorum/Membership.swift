@@ -111,10 +111,10 @@ package final class Membership {
     }
 
     private func ask() {
-        guard let broker else { invariantFailed("a broker without a name wants to be in") }
+        guard let broker else { invariantFailed("joining the cluster without a broker registration") }
         if wasIn {
             // The same process: its logs have what they had. By its new epoch what it does is told from what it did before.
-            turn.log(.warning, "This broker's session ended; it joins the cluster again.")
+            turn.log(.warning, "This broker's session ended; rejoining the cluster.")
         }
         standing = .asked
         let password = SessionPassword(high: chance.next(), low: chance.next())
@@ -139,12 +139,12 @@ package final class Membership {
             return .joined(epoch: epoch, state.metadata.committed)
         case .failure(let error) where error.code == .duplicateBrokerRegistration:
             // The other one may be dead already, and its session about to expire.
-            turn.log(.warning, "The cluster has a broker of this id; trying again.", [("reason", error.message)])
+            turn.log(.warning, "Another broker is registered with this node.id; retrying.", [("reason", error.message)])
             standing = .wanted(at: turn.now.instant.adding(milliseconds: 1000))
         case .failure(let error):
             standing = .out
             return .joinRefused(error)
-        case .success(let reply): invariantFailed("another command's reply: \(reply)")
+        case .success(let reply): invariantFailed("unexpected response to the command: \(reply)")
         }
         return nil
     }

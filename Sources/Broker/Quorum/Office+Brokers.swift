@@ -68,7 +68,7 @@ extension Office {
             zxid: nextZxid,
             at: turn.now.timestamp)
         guard case .commit(let transaction, .session(let session)) = decision else {
-            invariantFailed("a session was refused: \(decision)")
+            invariantFailed("failed to create a broker session: \(decision)")
         }
         propose(transaction)
         tracker.add(session.id, timeoutMs: session.timeoutMs, at: turn.now.instant)
@@ -88,7 +88,7 @@ extension Office {
         case .answer, .refuse(.nodeExists): return nil
         case .refuse(let error):
             turn.log(
-                .error, "A znode of the cluster's own could not be made.",
+                .error, "Failed to create an internal znode.",
                 [("path", path), ("reason", "\(error)")])
             return nil
         }

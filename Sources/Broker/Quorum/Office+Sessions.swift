@@ -61,7 +61,7 @@ extension Office {
     func processEnded(of id: BrokerID) {
         guard isServing, let session = brokerSession(id), tracker.contains(session) else { return }
         tracker.remove(session)
-        turn.log(.warning, "A broker's process has ended.", [("broker.id", "\(id)")])
+        turn.log(.warning, "A broker refuses connections; ending its session early.", [("broker.id", "\(id)")])
         closing.append(ClosingSession(id: session, broker: nil, asker: .nobody))
         closeSessions()
     }

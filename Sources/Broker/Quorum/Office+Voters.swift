@@ -40,7 +40,7 @@ extension Office {
 
     private func change(_ asker: Asker, _ event: RaftEvent) {
         guard voterChange == nil else {
-            return holdUntilProved(asker, .quorum(.refused(.requestTimedOut, "Another change of the voters is under way.")))
+            return holdUntilProved(asker, .quorum(.refused(.requestTimedOut, "Another voter change is in progress; try again.")))
         }
         voterChange = asker
         replica.step(event)
@@ -53,20 +53,20 @@ extension Office {
             switch outcome {
             case .done: .done
             case .busy:
-                .refused(.requestTimedOut, "Another change of the voters is under way, or the leader is new; try again.")
+                .refused(.requestTimedOut, "Another voter change is in progress, or the leader was just elected; try again.")
             case .timedOut: .refused(.requestTimedOut, "The new voter did not catch up in time.")
-            case .alreadyVoter: .refused(.duplicateVoter, "That broker votes already.")
-            case .unknownVoter: .refused(.voterNotFound, "No voter has that id and directory.")
-            case .notLeader: .refused(.notController, "This broker does not lead the quorum any more.")
+            case .alreadyVoter: .refused(.duplicateVoter, "That broker is already a voter.")
+            case .unknownVoter: .refused(.voterNotFound, "No voter has that broker id and directory id.")
+            case .notLeader: .refused(.notController, "This broker is no longer the quorum leader; try again.")
             case .lastVoter: .refused(.invalidRequest, "The last voter cannot be removed.")
             case .quorumAtRisk:
                 .refused(
                     .invalidRequest,
-                    "Of the voters that there would be no majority is heard from, so the cluster could not go on.")
+                    "The change would leave the quorum without a reachable majority. Start the stopped voters first.")
             }
         guard let id = unregistering.take() else { return answer(asker, .quorum(reply)) }
         if case .refused(let code, let message) = reply {
-            answer(asker, .metadata(.failure(MetadataError(code, "The vote of broker \(id) cannot be removed. \(message)"))))
+            answer(asker, .metadata(.failure(MetadataError(code, "Cannot remove broker \(id) from the voters. \(message)"))))
         } else if state.metadata.image.broker(id) == nil {
             answer(asker, .metadata(.success(.done)))
         } else {
@@ -80,7 +80,7 @@ extension Office {
             return enqueue(.unregisterBroker(id), for: asker)
         }
         guard voterChange == nil else {
-            let error = MetadataError(.requestTimedOut, "Another change of the voters is under way; try again.")
+            let error = MetadataError(.requestTimedOut, "Another voter change is in progress; try again.")
             return holdUntilProved(asker, .metadata(.failure(error)))
         }
         unregistering = id
@@ -91,13 +91,13 @@ extension Office {
         var target: ReplicaKey?
         if let id {
             guard let voter = replica.raft.voters.voter(id) else {
-                return holdUntilProved(asker, .quorum(.refused(.voterNotFound, "Broker \(id) is no voter.")))
+                return holdUntilProved(asker, .quorum(.refused(.voterNotFound, "Broker \(id) is not a voter.")))
             }
             if voter.key == replica.me { return holdUntilProved(asker, .quorum(.done)) }
             target = voter.key
         }
         guard transfer == nil else {
-            return holdUntilProved(asker, .quorum(.refused(.requestTimedOut, "The leadership is being transferred already.")))
+            return holdUntilProved(asker, .quorum(.refused(.requestTimedOut, "A leadership transfer is already in progress.")))
         }
         handOver(to: target, for: asker)
     }
@@ -113,7 +113,7 @@ extension Office {
         guard let asker = transfer else { return }
         transfer = nil
         let reply: QuorumReply =
-            isDone ? .done : .refused(.requestTimedOut, "No other voter took the leadership over in time.")
+            isDone ? .done : .refused(.requestTimedOut, "The leadership transfer timed out. Check that another voter is running and caught up.")
         answer(asker, .quorum(reply))
     }
 
@@ -133,7 +133,7 @@ extension Office {
     /// Brokers without a vote observe by themselves; the znode tells of those that ZooKeeper's tools named.
     private func nameObservers(_ lines: [ServerLine], _ asker: Asker) {
         guard lines.reduce(0, { $0 + $1.text.utf8.count }) < QuorumConfig.observersBytesMax else {
-            return holdUntilProved(asker, .quorum(.refused(.invalidRequest, "The observers' names are too long.")))
+            return holdUntilProved(asker, .quorum(.refused(.invalidRequest, "The list of observers is too long.")))
         }
         observers = lines
         publishedVoters = nil

@@ -242,7 +242,7 @@ final class Office {
     func beginCommand() { proposals.beginCommand() }
 
     func propose(_ entry: QuorumEntry) {
-        invariant(isInOffice, "a proposal by one who does not lead")
+        invariant(isInOffice, "only the leader may propose entries")
         proposals.add(entry, at: turn.now.timestamp)
     }
 

@@ -72,7 +72,7 @@ struct PeerHello: Equatable {
     init(from input: inout FieldReader) throws(FieldError) {
         let start = input.at
         guard try input.integer(UInt32.self) == Self.magic else {
-            throw .malformed(at: start, "it does not begin as a broker's hello does")
+            throw .malformed(at: start, "not a quorum handshake (wrong magic number)")
         }
         let highest = try input.integer(UInt16.self)
         guard highest >= Self.plainVersion else {
@@ -91,7 +91,7 @@ struct PeerHello: Equatable {
     private static func details(from input: inout FieldReader, highest: UInt16) throws(FieldError) -> Details
     {
         let lowest = try input.integer(UInt16.self)
-        guard lowest <= highest else { throw input.malformed("versions \(lowest) to \(highest)") }
+        guard lowest <= highest else { throw input.malformed("invalid version range \(lowest) to \(highest)") }
         let history = try input.optional(ClusterHistory.init(from:))
         let isLogEmpty = try input.boolean()
         let epochs = try input.array(itemBytesMin: 24) { input throws(FieldError) in

@@ -97,11 +97,11 @@ final class PeerLinks {
             guard let link = all.last(where: { $0.dialed == address }) else {
                 return (address, dialing.failure(at: address) ?? "still resolving the name or connecting")
             }
-            guard let key = link.key else { return (address, dialing.failure(at: address) ?? "connected, but no response to the hello") }
+            guard let key = link.key else { return (address, dialing.failure(at: address) ?? "connected, but no response to the handshake") }
             let heard = all.filter { $0.key == key }.compactMap(\.heardAt).max() ?? turn.now.instant
             // Replicas that neither lead nor stand for election send each other nothing.
             guard all.contains(where: { $0.key == key && $0.requestedAt ?? heard > heard }) else { return nil }
-            return heard.adding(milliseconds: silenceMs) <= turn.now.instant ? (address, "connected, but silent") : nil
+            return heard.adding(milliseconds: silenceMs) <= turn.now.instant ? (address, "connected, but not responding") : nil
         }
     }
 
@@ -121,7 +121,7 @@ final class PeerLinks {
         guard let link = links.removeValue(forKey: connection.id) else { return nil }
         if let address = link.dialed {
             if link.key == nil, !connection.isClosing {
-                dialing.noteFailure(at: address, "it closed the connection during the hello; see its log")
+                dialing.noteFailure(at: address, "the peer closed the connection during the handshake; see its log")
             }
             dialing.lost(address, connection.id, now: turn.now.instant)
         }
@@ -157,7 +157,7 @@ final class PeerLinks {
         guard bytes.count - consumed >= 4, !connection.isClosing, !connection.isClosed else { return nil }
         let length = Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: UInt32.self)))
         guard isAcceptable(frameLength: length, on: connection) else {
-            refuse(link, "its frame has a length of \(length)")
+            refuse(link, "invalid frame length \(length)")
             return nil
         }
         guard bytes.count - consumed - 4 >= length else { return nil }
@@ -167,7 +167,7 @@ final class PeerLinks {
             let frame = try PeerFrame(decoding: Array(bytes[consumed + 4..<consumed + 4 + length]))
             if case .hello = frame { return frame }
             if link.key != nil { return frame }
-            refuse(link, "it says something before hello")
+            refuse(link, "the peer sent a message before the handshake")
         } catch {
             refuse(link, "\(error)")
         }
@@ -227,11 +227,11 @@ final class PeerLinks {
 
     private func flaw(of hello: PeerHello, _ link: PeerLink) -> String? {
         if hello.commonVersion == nil {
-            return "it speaks versions \(hello.versions) of the protocol between brokers, and this broker \(PeerFrame.versions); upgrade this broker"
+            return "the peer supports versions \(hello.versions) of the protocol between brokers, but this broker supports \(PeerFrame.versions); upgrade this broker"
         }
-        if hello.clusterID != clusterID { return "it belongs to cluster \(hello.clusterID), and not to \(clusterID); check the volumes and the --cluster-id given to format" }
-        if hello.key.id == me.id, hello.key != me { return "it has this broker's node.id \(me.id), and another directory" }
-        return link.key == nil || link.key == hello.key && hello.details != nil ? nil : "it says hello twice"
+        if hello.clusterID != clusterID { return "the peer belongs to cluster \(hello.clusterID), not to \(clusterID); check the volumes and the --cluster-id given to format" }
+        if hello.key.id == me.id, hello.key != me { return "the peer also has node.id \(me.id), with a different directory id; give each broker a unique node.id" }
+        return link.key == nil || link.key == hello.key && hello.details != nil ? nil : "the peer repeated the handshake"
     }
 
     private func sendHello(on link: PeerLink, _ voters: VoterSet, _ lineage: Lineage, isAskedForDetails: Bool = false) {

@@ -50,7 +50,7 @@ extension FieldReader {
         let start = at
         let voters = try array(itemBytesMin: 23) { input throws(FieldError) in try input.voter() }
         guard let set = VoterSet(checking: voters) else {
-            throw .malformed(at: start, "voters of which two are the same broker")
+            throw .malformed(at: start, "duplicate broker id in the voter set")
         }
         return set
     }
@@ -62,7 +62,7 @@ extension FieldReader {
     /// What `put(data:)` wrote where something always is.
     mutating func encoded() throws(FieldError) -> [UInt8] {
         let start = at
-        guard let bytes = try data() else { throw .malformed(at: start, "nothing, where something must be") }
+        guard let bytes = try data() else { throw .malformed(at: start, "a required field is null") }
         return bytes
     }
 }

@@ -66,7 +66,7 @@ package final class QuorumLog {
     func append(
         _ entries: [(bytes: [UInt8], timestamp: Timestamp)], term: LeaderEpoch
     ) throws(DiskError) -> Offset {
-        invariant(!entries.isEmpty, "an empty batch")
+        invariant(!entries.isEmpty, "cannot append an empty batch")
         let now = entries[entries.count - 1].timestamp
         for entry in entries {
             builder.append(timestamp: entry.timestamp.milliseconds, key: nil, value: entry.bytes)
@@ -83,7 +83,7 @@ package final class QuorumLog {
             }
         }
         guard case .appended(let base, _) = try result.get() else {
-            invariantFailed("the metadata log refused a batch of its own")
+            invariantFailed("the metadata log rejected a locally built batch")
         }
         tail.add(batch, from: base, end: endOffset)
         return base
@@ -93,7 +93,7 @@ package final class QuorumLog {
         _ bytes: UnsafeMutableRawBufferPointer, term: LeaderEpoch, now: Timestamp
     ) throws(DiskError) -> AppendOutcome {
         guard let header = try? BatchHeader(bytes.bytes, at: 0) else {
-            invariantFailed("a batch of our own is broken")
+            invariantFailed("a locally built batch is malformed")
         }
         var items = [AppendItem(bytes: bytes, header: header)]
         try log.append(&items, leaderEpoch: term, now: now)
@@ -116,12 +116,12 @@ package final class QuorumLog {
         let first = endOffset
         guard entries.last.map({ $0.offset + 1 }) == end else {
             throw LogError.unfitting(
-                "the leader's batches end at \(entries.last?.offset ?? first), and not before \(end)")
+                "the leader's last entry is at offset \(entries.last?.offset ?? first), but the expected end offset is \(end)")
         }
         do throws(LogError) {
             _ = try withBytes(batches) { bytes throws(LogError) in try log.appendAsFollower(bytes, now: now) }
             guard endOffset == end else {
-                throw .unfitting("the leader's batches end at \(endOffset), and not at \(end)")
+                throw .unfitting("the leader's batches end at offset \(endOffset), expected \(end)")
             }
         } catch {
             if endOffset > first { try log.truncate(to: first, now: now) }
@@ -135,7 +135,7 @@ package final class QuorumLog {
     func truncate(to offset: Offset, now: Timestamp) throws(LogError) {
         try willCut(to: offset)
         try log.truncate(to: offset, now: now)
-        invariant(log.endOffset == offset, "the cut at \(offset) fell into a batch: \(log.endOffset)")
+        invariant(log.endOffset == offset, "truncation offset \(offset) is inside a batch; the log ends at \(log.endOffset)")
         _ = try log.removeDeletedFiles(now: now)
         tail.truncate(to: offset)
     }
@@ -203,7 +203,7 @@ package final class QuorumLog {
             bytes += piece
         }
         guard next == end else {
-            throw .unfitting("the batches from \(from) end at \(next), and not at \(end)")
+            throw .unfitting("the batches from offset \(from) end at \(next), expected \(end)")
         }
         return bytes
     }
@@ -221,16 +221,16 @@ package final class QuorumLog {
         guard
             let slice = try log.read(
                 from: from, maxBytes: bytesMax, bound: bound ?? endOffset, minOneBatch: true)
-        else { throw .unfitting("nothing can be read at offset \(from)") }
+        else { throw .unfitting("no batch found at offset \(from)") }
         do throws(DiskError) {
             let bytes = try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount)
             guard bytes.count == slice.byteCount else {
-                throw DiskError(.corrupt, "read", Self.directory, detail: "it ends within offset \(from)")
+                throw DiskError(.corrupt, "read", Self.directory, detail: "unexpected end of file reading from offset \(from)")
             }
             guard LoggedEntry.areSound(bytes, from: from) else {
                 throw DiskError(
                     .corrupt, "read", Self.directory,
-                    detail: "a batch at or behind offset \(from) fails its checksum")
+                    detail: "checksum mismatch in a batch at or after offset \(from)")
             }
             return bytes
         } catch {

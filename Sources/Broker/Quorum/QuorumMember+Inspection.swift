@@ -36,6 +36,6 @@ extension QuorumMember {
         replica.raft.checkInvariants()
         let (applied, end) = (state.applied, replica.endOffset)
         invariant(applied <= end, "applied up to \(applied), the log ends at \(end)")
-        invariant(replica.raft.logEnd == end, "Raft's log ends at \(replica.raft.logEnd), the files' at \(end)")
+        invariant(replica.raft.logEnd == end, "Raft's log ends at \(replica.raft.logEnd), but the log on disk at \(end)")
     }
 }

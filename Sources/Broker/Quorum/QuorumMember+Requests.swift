@@ -43,10 +43,10 @@ extension QuorumMember {
         if bytes > QuorumRequests.commandBytesMax {
             refusal = MetadataError(
                 .policyViolation,
-                "The request wants \(bytes) bytes of metadata changed, more than the \(QuorumRequests.commandBytesMax) that one may; "
-                    + "cut it into several.")
+                "The request changes \(bytes) bytes of metadata; the limit is \(QuorumRequests.commandBytesMax). "
+                    + "Split it into smaller requests.")
         } else if requests.commandBytes + bytes > QuorumRequests.waitingBytesMax {
-            refusal = MetadataError(.requestTimedOut, "Too many changes of metadata wait for the quorum; try again.")
+            refusal = MetadataError(.requestTimedOut, "Too many metadata changes are waiting for the quorum; try again.")
         }
         if let refusal { return tell(.commandEnded(id: id, .failure(refusal))) }
         requests.commandBytes += bytes
@@ -93,7 +93,7 @@ extension QuorumMember {
         case let message as DescribeQuorumRequest: describeQuorum(message, request)
         case let message as AddRaftVoterRequest: addVoter(message, request)
         case let message as RemoveRaftVoterRequest: removeVoter(message, request)
-        default: invariantFailed("API \(request.ticket.apiKey) was handed to the quorum loop")
+        default: invariantFailed("API \(request.ticket.apiKey) was misrouted to the quorum loop")
         }
         settle()
     }
@@ -109,7 +109,7 @@ extension QuorumMember {
             self.reply(request.ticket, response)
         case is AddRaftVoterRequest: self.reply(request.ticket, AddRaftVoterResponse(reply))
         case is RemoveRaftVoterRequest: self.reply(request.ticket, RemoveRaftVoterResponse(reply))
-        default: invariantFailed("API \(request.ticket.apiKey) was handed to the quorum loop")
+        default: invariantFailed("API \(request.ticket.apiKey) was misrouted to the quorum loop")
         }
     }
 

@@ -18,13 +18,13 @@ extension QuorumMember {
         let (term, written) = (found.restored.hardState.term, found.restored.runs.last?.term ?? 0)
         guard written <= term else {
             throw StartError(
-                "The metadata log in \(directory.disk.name) has entries of term \(written), and \(HardStateFile.path) "
-                    + "knows of none after \(term): it is not the file that belongs there. Restore it. If the quorum has other "
+                "The metadata log in \(directory.disk.name) has entries of term \(written), but \(HardStateFile.path) "
+                    + "is at term \(term), so that file is missing or outdated. Restore it. If the quorum has other "
                     + "voters, name them in controller.quorum.voters, and the broker repairs itself.")
         }
         if let known = found.state?.image.clusterID, known != broker.clusterID {
             throw StartError(
-                "The metadata log in \(directory.disk.name) is of cluster \(known), the directory of cluster \(broker.clusterID)."
+                "The metadata log in \(directory.disk.name) belongs to cluster \(known), but the directory to cluster \(broker.clusterID). Restore this cluster's metadata log."
             )
         }
         broker.quorum.startedEmpty = found.log.endOffset == 0
@@ -43,7 +43,7 @@ extension QuorumMember {
         do throws(LogError) {
             member = try QuorumMember(broker, found, storage, state, me: me, chance: chance, turn: turn)
         } catch {
-            throw StartError("The metadata log cannot be begun anew behind its snapshot: \(error)")
+            throw StartError("Cannot reset the metadata log to the end of its snapshot: \(error)")
         }
         for warning in found.warnings { turn.log(.warning, "The metadata log needed repair.", [("reason", warning)]) }
         let replica = member.replica

@@ -110,10 +110,10 @@ package final class QuorumMember {
 
     package func synced(_ outcome: SyncOutcome) {
         switch outcome.owner {
-        case .journal, .journalGrowth: invariantFailed("a data loop's sync came to the quorum loop")
+        case .journal, .journalGrowth: invariantFailed("a journal fsync was misrouted to the quorum loop")
         case .metadataLog(let sync): replica.synced(sync, outcome.error)
         case .snapshot(let end): replica.snapshotSynced(end: end, outcome.error)
-        case .partition: invariantFailed("a partition's sync came to the quorum loop")
+        case .partition: invariantFailed("a partition fsync was misrouted to the quorum loop")
         }
         settle()
     }
@@ -131,7 +131,7 @@ package final class QuorumMember {
         do throws(LogError) {
             try replica.log.close()
         } catch {
-            turn.log(.error, "The metadata log could not be closed in order.", [("reason", "\(error)")])
+            turn.log(.error, "Failed to close the metadata log cleanly.", [("reason", "\(error)")])
         }
     }
 
@@ -348,7 +348,7 @@ package final class QuorumMember {
         state.replace(by: snapshot, seed: chance.next())
         membership.stateReplaced()
         // What its clients watched may have changed unseen: they come back and say what they saw last.
-        forClients.append(.dropAll("this broker took in a snapshot"))
+        forClients.append(.dropAll("this broker installed a snapshot from the leader"))
         tell(.replaced(state.metadata.committed))
         stateMoved()
     }

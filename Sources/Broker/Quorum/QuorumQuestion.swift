@@ -51,7 +51,7 @@ package enum QuorumQuestion: Equatable {
                 try input.array { input throws(FieldError) in
                     let start = input.at
                     guard let line = try? ServerLine(Substring(try input.string())) else {
-                        throw .malformed(at: start, "no server's line")
+                        throw .malformed(at: start, "invalid server specification")
                     }
                     return line
                 })

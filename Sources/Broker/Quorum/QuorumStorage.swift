@@ -118,7 +118,7 @@ package enum QuorumStorage {
         } catch {
             let place = "The metadata log in \(directory.disk.name)/\(QuorumLog.directory)"
             if Self.isWantOfSpace(error) {
-                throw StartError("\(place) needs some space or file descriptors to be opened: \(error). Free some; nothing is lost.")
+                throw StartError("\(place) cannot be opened: \(error). Free disk space or raise the open file limit, then restart; no data was lost.")
             }
             throw StartError(
                 "\(place) cannot be used: \(error). "
@@ -139,7 +139,7 @@ extension QuorumStorage {
         }
         let (state, isDamaged) = try HardStateFile.decode(bytes)
         guard isDamaged else { return state }
-        warnings.append("\(HardStateFile.path) is damaged in one of its two copies; the other one takes its place")
+        warnings.append("\(HardStateFile.path) is corrupt in one of its two copies; using the other")
         do throws(DiskError) {
             try disk.replaceWhole(
                 HardStateFile.path, HardStateFile.encode(state), directory: QuorumLog.directory)
@@ -166,8 +166,8 @@ extension QuorumStorage {
         guard state.term.value > Int32.max / 2 else { return }
         let term = LeaderEpoch.electionsBefore2026
         warnings.append(
-            "\(HardStateFile.path) names term \(state.term), to which no elections can have led: a forged message did. "
-                + "This replica goes on with term \(term); there is a leader again once a majority of the voters has been restarted")
+            "\(HardStateFile.path) has the implausibly high term \(state.term), which indicates a forged message. "
+                + "Reset the term to \(term); restart a majority of the voters to elect a leader")
         state.term = term
         state.votedFor = nil
     }

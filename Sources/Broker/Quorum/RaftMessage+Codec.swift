@@ -88,12 +88,12 @@ extension Append {
         var last = previous
         for run in runs {
             guard run.end > last.end, run.term >= last.term else {
-                throw .malformed(at: start, "runs of terms that do not rise")
+                throw .malformed(at: start, "term runs are out of order")
             }
             last = run
         }
         guard last.end == end, previous.end >= 0 else {
-            throw .malformed(at: start, "runs of terms that do not lead to the end")
+            throw .malformed(at: start, "term runs do not match the offset range")
         }
         self.init(
             previous: previous, end: end, runs: runs, committed: try input.offset(),
@@ -145,7 +145,7 @@ extension SnapshotChunk {
         let total = try input.integer(Int64.self)
         let count = try input.integer(Int64.self)
         guard position >= 0, count >= 0, total >= 0, position <= total, count <= total - position else {
-            throw .malformed(at: start, "a piece that reaches beyond its snapshot")
+            throw .malformed(at: start, "snapshot chunk is out of bounds")
         }
         self.init(
             snapshot: snapshot, position: position, total: total, count: Int(count), voters: try input.placedVoterSet(),

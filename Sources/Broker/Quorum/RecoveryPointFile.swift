@@ -22,7 +22,7 @@ struct RecoveryPointFile {
         {
             point = Offset(value)
         } else {
-            warnings.append("\(Self.path) is damaged and counts as missing")
+            warnings.append("\(Self.path) is corrupt and was ignored")
         }
     }
 

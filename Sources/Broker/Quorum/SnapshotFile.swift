@@ -91,7 +91,7 @@ enum SnapshotFile {
             var input = FieldReader(bytes)
             let version = try input.integer(UInt16.self)
             guard version == Self.version || version == Self.versionWithTerms else {
-                throw .malformed(at: 0, "a snapshot of version \(version), and not \(Self.version) or \(Self.versionWithTerms)")
+                throw .malformed(at: 0, "unsupported snapshot version \(version); expected \(Self.version) or \(Self.versionWithTerms)")
             }
             id = try input.position()
             timestamp = Timestamp(milliseconds: try input.integer(Int64.self))
@@ -110,10 +110,10 @@ enum SnapshotFile {
         var input = FieldReader(head)
         guard let length = try? input.integer(UInt32.self), let sum = try? input.integer(UInt32.self),
             length > 0, Int64(length) <= size - position - 8
-        else { throw SnapshotDamage("\(path) is cut off or damaged at byte \(position)") }
+        else { throw SnapshotDamage("\(path) is truncated or corrupt at byte \(position)") }
         let bytes = try disk.readBytes(file, at: position + 8, count: Int(length))
         guard bytes.withUnsafeBytes({ crc32c($0) }) == sum else {
-            throw SnapshotDamage("\(path) is damaged at byte \(position)")
+            throw SnapshotDamage("\(path) is corrupt at byte \(position)")
         }
         guard let kind = Kind(rawValue: bytes[0]) else { throw FieldError.unknownType(UInt64(bytes[0]), at: Int(position)) }
         return (kind, bytes)
@@ -135,13 +135,13 @@ enum SnapshotFile {
             if kind == .footer {
                 var footer = FieldReader(slice: bytes[1...])
                 guard let sections = try? footer.integer(UInt64.self), sections == count, at == size else {
-                    throw SnapshotDamage("\(path) does not end as it says")
+                    throw SnapshotDamage("\(path) has an invalid footer")
                 }
                 return
             }
             count += 1
             try body(kind, Array(bytes[1...]))
         }
-        throw SnapshotDamage("\(path) is not whole")
+        throw SnapshotDamage("\(path) is incomplete")
     }
 }

@@ -33,7 +33,7 @@ struct SnapshotState {
             }
         }
         guard let header, header.id == id else {
-            throw QuorumError("\(path) is a snapshot of something else than its name says")
+            throw QuorumError("the snapshot header of \(path) is missing or does not match the file name")
         }
         self.header = header
         image = ClusterImage(snapshot: records, at: Offset(id.end.value - 1))

@@ -80,7 +80,7 @@ struct Snapshots {
         }
         let bytes = try disk.readBytes(reading!.file, at: chunk.position, count: chunk.count)
         guard bytes.count == chunk.count else {
-            throw DiskError(.corrupt, "read", SnapshotFile.path(chunk.snapshot), detail: "it is shorter than it was")
+            throw DiskError(.corrupt, "read", SnapshotFile.path(chunk.snapshot), detail: "unexpected end of file")
         }
         return bytes
     }

@@ -83,7 +83,7 @@ extension DataLoop {
 
     private func refuseFrame(_ connection: BrokerConnection, length: Int, max: Int) {
         refuse(
-            connection, "Closed a connection whose frame has a bad length.",
+            connection, "Closed a connection that sent an invalid request size.",
             [("frame.bytes", String(length)), ("frame.bytes.max", String(max))])
     }
 }

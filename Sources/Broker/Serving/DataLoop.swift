@@ -275,7 +275,7 @@ package final class DataLoop {
     func noteAnswered(_ byteCount: Int) {
         for connection in unreadAnswers.note(byteCount, among: connections.values) {
             connection.output.discard()
-            refuse(connection, "Closed a connection that has most to read of all, which together read too slowly.")
+            refuse(connection, "Response buffer limit exceeded; closed the connection with the largest backlog.")
         }
     }
 
@@ -307,7 +307,7 @@ package final class DataLoop {
         case let work as GroupLagRound: lookedForLags(work)
         case let work as GroupPatterns: lookedUp(work)
         case let work as TransactionListing: listed(work)
-        default: invariantFailed("data loop \(id.index) asked for no \(type(of: work))")
+        default: invariantFailed("data loop \(id.index) received unexpected work: \(type(of: work))")
         }
     }
 

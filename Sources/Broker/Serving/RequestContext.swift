@@ -47,7 +47,7 @@ extension DataLoop {
         let size = 8 + (flexible ? 1 : 0) + message.size(version: context.version)
         guard size <= ReplyTicket.answerBytesMax else {
             return refuse(
-                context.connection, "Closed a connection whose answer would be too large.",
+                context.connection, "Closed a connection whose response would be too large.",
                 [("api.key", String(context.apiKey)), ("answer.bytes", String(size))])
         }
         let room = context.connection.queue(for: context.sequence).reserve(size)
@@ -79,7 +79,7 @@ extension DataLoop {
 
     private func refuseAnswer(to connection: BrokerConnection, apiKey: Int16) {
         refuse(
-            connection, "Closed a connection whose answer would be too large.",
+            connection, "Closed a connection whose response would be too large.",
             [("api.key", String(apiKey)), ("answer.bytes.max", String(ReplyTicket.answerBytesMax))])
     }
 

@@ -23,7 +23,7 @@ extension DataLoop {
         let correlationID = try readInt32(frame.bytes, &at, "correlationId")
         guard let versions = ServedAPIs.versions(apiKey: apiKey) else {
             return refuse(
-                connection, "Closed a connection that asked for an API not served here.", [("api.key", String(apiKey))])
+                connection, "Closed a connection that requested an unsupported API.", [("api.key", String(apiKey))])
         }
         if apiKey == ApiKey.produce.rawValue, version >= 0, version < versions.lowerBound {
             // Its header is the same in all versions; its answer says UNSUPPORTED_VERSION.
@@ -34,7 +34,7 @@ extension DataLoop {
                 return replyUnsupportedApiVersions(context(connection, apiKey, version, correlationID, nil))
             }
             return refuse(
-                connection, "Closed a connection that asked for a version not served here.",
+                connection, "Closed a connection that requested an unsupported API version.",
                 [("api.key", String(apiKey)), ("api.version", String(version))])
         }
         let flexible = ServedAPIs.isFlexible(apiKey: apiKey, version: version)

@@ -52,7 +52,7 @@ struct WaitLists<Wait> {
 
     mutating func remove(_ place: Place) {
         let node = nodes[Int(place.index)]
-        guard let partition = node.partition else { invariantFailed("a wait was removed twice") }
+        guard let partition = node.partition else { invariantFailed("a wait list entry was removed twice") }
         let key = ObjectIdentifier(partition)
         if node.previous >= 0 { nodes[Int(node.previous)].next = node.next } else { lists[key]!.first = node.next }
         if node.next >= 0 { nodes[Int(node.next)].previous = node.previous } else { lists[key]!.last = node.previous }

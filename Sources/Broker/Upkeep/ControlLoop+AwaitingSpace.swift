@@ -33,10 +33,10 @@ extension ControlLoop {
     /// Has the log made or opened that there was no room for.
     func bringUpAgain(_ index: Int32, of topic: inout RunningTopic) {
         guard let old = topic.partitions[Int(index)], let directory = directories.index(of: old.disk) else {
-            invariantFailed("\(topic.name)-\(index) is not here")
+            invariantFailed("\(topic.name)-\(index) is not hosted on this broker")
         }
         guard let recovery = awaitingSpace[topic.id]?.removeValue(forKey: index) else {
-            invariantFailed("\(old.id) does not wait for room")
+            invariantFailed("\(old.id) is not waiting for disk space")
         }
         if awaitingSpace[topic.id]?.isEmpty ?? false { awaitingSpace[topic.id] = nil }
         let config = topic.config.log

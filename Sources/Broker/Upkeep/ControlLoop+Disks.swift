@@ -24,7 +24,7 @@ extension ControlLoop {
             }
             if disk.standing != .full, disk.set(.full, available: 0) {
                 log(
-                    .error, "A log directory is full; writes to it are refused.",
+                    .error, "A log directory is full; rejecting writes to it.",
                     [("log.dir", disk.disk.name), ("reason", "\(error)")])
             }
             return
@@ -41,7 +41,7 @@ extension ControlLoop {
             noteFollowing(partition)
         }
         if directories.allSatisfy(\.isOffline) {
-            log(.critical, "No log directory is left; the broker holds no data until it is restarted.")
+            log(.critical, "All log directories are offline; the broker serves no partitions until it is restarted.")
         }
         // Nothing can be agreed on without the metadata log.
         if index == 0 { return emit(.post(.quorum(.request(.diskFailed("\(error)"))))) }
@@ -68,7 +68,7 @@ extension ControlLoop {
 
     func ended(_ look: SpaceLook) {
         let disk = look.disk
-        guard let index = directories.index(of: disk), let outcome = look.outcome else { invariantFailed("no disk was looked at") }
+        guard let index = directories.index(of: disk), let outcome = look.outcome else { invariantFailed("a disk check has no log directory or no result") }
         directories[index].isLookedAt = false
         let available: Int64
         switch outcome {
@@ -96,9 +96,9 @@ extension ControlLoop {
         switch new {
         case .open: log(.info, "A log directory has space again.", fields)
         case .throttled where old == .full:
-            log(.warning, "A log directory has some space again; its producers are slowed.", fields)
-        case .throttled: log(.warning, "A log directory runs out of space; its producers are slowed.", fields)
-        case .full: log(.error, "A log directory is nearly full; writes to it are refused.", fields)
+            log(.warning, "A log directory accepts writes again but is still low on space; throttling producers.", fields)
+        case .throttled: log(.warning, "A log directory is low on space; throttling producers.", fields)
+        case .full: log(.error, "A log directory is nearly full; rejecting writes to it.", fields)
         case .offline: break
         }
     }

@@ -75,7 +75,7 @@ extension ControlLoop {
             let disk = directories[index].disk
             if disk.standing == .full || disk.available - size < broker.config.diskMinFreeBytes {
                 log(
-                    .error, "A replica was not moved: the other log directory has no room for it.",
+                    .error, "Cannot move a replica: the destination log directory does not have enough space.",
                     [("topic", partition.id.topic), ("partition", String(partition.id.partition)), ("log.dir", disk.disk.name), ("bytes", String(size))])
                 continue
             }
@@ -140,7 +140,7 @@ extension ControlLoop {
             moves.resumesAt = now.instant.adding(milliseconds: 1)
             return
         }
-        guard let released = move.partition.release("it moves to \(move.disk.disk.name)") else {
+        guard let released = move.partition.release("it is moving to \(move.disk.disk.name)") else {
             guard move.partition.offlineReason == nil else { return abandon(move) }
             moves.resumesAt = now.instant.adding(milliseconds: BusyPartitions.retryMs)
             return
@@ -173,7 +173,7 @@ extension ControlLoop {
     }
 
     private func arrived(_ move: LogMove) {
-        guard let log = move.log, let old = directories.index(of: move.partition.disk) else { invariantFailed("\(move.partition.id) has not arrived") }
+        guard let log = move.log, let old = directories.index(of: move.partition.disk) else { invariantFailed("the move of \(move.partition.id) has no destination log or no source directory") }
         moves.current = nil
         let partition = replace(move, with: log, on: move.disk, in: move.index)
         directories[old].partitionCount -= 1
@@ -208,7 +208,7 @@ extension ControlLoop {
     @discardableResult
     private func replace(_ move: LogMove, with log: Log, on disk: BrokerDisk, in index: Int) -> Partition {
         guard let released = move.released, var topic = running[move.partition.topicID] else {
-            invariantFailed("\(move.partition.id) was not released, or is gone")
+            invariantFailed("\(move.partition.id) was not released, or no longer exists")
         }
         let new = Partition(taking: released, log: log, of: move.partition, on: disk, writeCaching: topic.config.writeCaching)
         // Before it is published: its high watermark assumes that the log is durable.

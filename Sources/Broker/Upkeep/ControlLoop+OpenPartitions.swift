@@ -128,7 +128,7 @@ extension ControlLoop {
         let id = TopicPartition(topic: topic.name, partition: index)
         guard state.replicas.contains(broker.config.nodeID) else {
             for twin in places[id] ?? [] {
-                setAside(id, topic.id, in: twin, isDeleted: false, "it is another broker's")
+                setAside(id, topic.id, in: twin, isDeleted: false, "the partition is not assigned to this broker")
             }
             return Job(
                 id: id, topicID: topic.id, state: state, config: config, directory: nil, exists: false, isHere: false,
@@ -150,7 +150,7 @@ extension ControlLoop {
             }
         }
         for twin in found where twin != there {
-            setAside(id, topic.id, in: twin, isDeleted: false, "it lies in another log directory too")
+            setAside(id, topic.id, in: twin, isDeleted: false, "the partition also exists in another log directory")
         }
         let home = directories[directory ?? 0]
         var recovery = home.directory?.recoveryStart(of: id, topic.id) ?? RecoveryStart()
@@ -184,7 +184,7 @@ extension ControlLoop {
                 let found = try directory.disk.waitingForDescriptors { () throws(DiskError) in try directory.partitions() }
                 for id in found where id != TopicPartition.clusterMetadata {
                     if directory.isIncomplete(id) {
-                        setAside(id, .zero, in: index, isDeleted: true, "it is a copy that was not finished")
+                        setAside(id, .zero, in: index, isDeleted: true, "incomplete copy from an interrupted replica move")
                     } else if let topic = image.topic(named: id.topic), id.partition < topic.partitionCount {
                         places[id, default: []].append(index)
                     } else {
@@ -192,7 +192,7 @@ extension ControlLoop {
                         setAside(
                             id, topic ?? .zero, in: index,
                             isDeleted: topic.map(history.deleted.contains) ?? false,
-                            "there is no such topic")
+                            "the topic does not exist")
                     }
                 }
             } catch {
@@ -239,7 +239,7 @@ extension ControlLoop {
         if let index = job.directory, let outcome, directories[index].disk.standing != .offline {
             partition = bringUp(job, outcome, in: index, history, &summary)
         } else {
-            partition = offline(job, "its log directory is not there")
+            partition = offline(job, "its log directory is missing or offline")
             withoutDirectory.insert(partition.key)
         }
         upkeep.add(partition, in: job.directory ?? 0, now: now)
@@ -255,7 +255,7 @@ extension ControlLoop {
         case .vanished:
             directories[index].partitionCount -= 1
             summary.addMissing(job.id)
-            return offline(job, "its directory has vanished")
+            return offline(job, "its directory is missing")
         case .log(let log, let report):
             if let report { summary.add(report, job.id) } else { summary.addMissing(job.id) }
             let highWatermark = job.highWatermark ?? 0
@@ -269,7 +269,7 @@ extension ControlLoop {
             // Left over from a topic of the same name.
             setAside(
                 job.id, found, in: index, isDeleted: history.deleted.contains(found),
-                "it is of another topic of that name")
+                "it belongs to another topic with the same name")
             do throws(LogError) {
                 let log = try Log.create(
                     disk: job.disk, checkpoints: job.checkpoints, topicPartition: job.id, topicID: job.topicID,

@@ -16,7 +16,7 @@ extension ControlLoop {
 
     func order(_ task: DirectoryOrder.Task, _ id: TopicPartition, _ topic: inout RunningTopic, in index: Int) {
         guard let directory = directories[index].directory else {
-            invariantFailed("\(id) was sought in a log directory that could not be opened")
+            invariantFailed("tried to open \(id) in an unavailable log directory")
         }
         topic.ordersLeft += 1
         let order = DirectoryOrder(partition: id, topicID: topic.id, disk: directories[index].disk, directory: directory, task: task)
@@ -30,7 +30,7 @@ extension ControlLoop {
     func ended(_ work: DirectoryWork) {
         orders.ended(work)
         for (order, outcome) in zip(work.orders, work.outcomes) {
-            guard let index = directories.index(of: order.disk) else { invariantFailed("\(order.partition) lies on no disk") }
+            guard let index = directories.index(of: order.disk) else { invariantFailed("\(order.partition) has no log directory") }
             if case .retire(let delayMs, _) = order.task {
                 retired(order, outcome, delayMs)
             } else if case .discard = order.task {
@@ -66,7 +66,7 @@ extension ControlLoop {
         scheduleSync(of: new)
         if old != nil {
             log(
-                .info, "A partition that could not be started before has come up.",
+                .info, "A partition that failed to start earlier is now online.",
                 [("topic", new.id.topic), ("partition", String(place)), ("log.dir", new.disk.disk.name)])
         }
     }
@@ -77,7 +77,7 @@ extension ControlLoop {
         case .made(let made, let hasSetAside):
             log = made
             if hasSetAside {
-                reportStray(order.partition, order.topicID, in: index, "it lay where a new partition belongs")
+                reportStray(order.partition, order.topicID, in: index, "a new partition needs the same directory name")
             }
         case .opened(let opened, let report):
             log = opened
@@ -90,7 +90,7 @@ extension ControlLoop {
             if case .open(_, let start) = order.task { recovery = start }
             noteFailure(error, of: order.partition.partition, order.topicID, order.disk, recovery: recovery)
             return offline(order.partition, order.topicID, order.disk, "\(error)")
-        case .retired: invariantFailed("\(order.partition) was to come up, and was retired")
+        case .retired: invariantFailed("\(order.partition) was deleted instead of opened")
         }
         if order.disk.standing == .offline {
             return offline(order.partition, order.topicID, order.disk, "its log directory has failed")
@@ -130,7 +130,7 @@ extension ControlLoop {
                     ("reason", "\(error)"),
                 ])
             if case .disk(let error) = error { failed(order.disk, error) }
-        case .made, .opened: invariantFailed("\(order.partition) was to be retired, and came up")
+        case .made, .opened: invariantFailed("\(order.partition) was opened instead of deleted")
         }
     }
 }

@@ -162,7 +162,7 @@ extension ControlLoop {
         guard state.replicas.contains(broker.config.nodeID) else { return }
         let place = state.directory(on: broker.config.nodeID)
         guard let chosen = directories.choose(for: place, isStalled: { orders.isStalled($0, at: now.instant) }) else {
-            let why = "the log directory that holds it is not there: \(place.map(\.description) ?? "none")"
+            let why = "its log directory is missing or offline (directory id \(place.map(\.description) ?? "none"))"
             let partition = offline(id, topic.id, directories[0].disk, why)
             upkeep.add(partition, in: 0, now: now)
             topic.partitions[Int(index)] = partition
@@ -188,7 +188,7 @@ extension ControlLoop {
         damaged.remove(partition.key)
         guard let index = directories.index(of: partition.disk), !directories[index].isOffline else { return }
         log(
-            .warning, "A replica with damage is copied anew from its leader.",
+            .warning, "Re-creating a corrupt replica from its leader.",
             [("topic", topic.name), ("partition", String(partition.id.partition))])
         order(.retire(delayMs: 0, mayReturn: true), partition.id, &topic, in: index)
         orderLog(.make(topic.config.log), of: partition.id.partition, &topic, in: index)
@@ -222,12 +222,12 @@ extension ControlLoop {
 
     /// Other brokers have it now.
     private func moveAway(_ partition: Partition, of topic: inout RunningTopic) {
-        log(.info, "A partition has moved to other brokers.", [("topic", topic.name), ("partition", String(partition.id.partition))])
+        log(.info, "A partition was reassigned to other brokers; deleting the local replica.", [("topic", topic.name), ("partition", String(partition.id.partition))])
         topic.partitions[Int(partition.id.partition)] = nil
         awaitingSpace[topic.id]?[partition.id.partition] = nil
         damaged.remove(partition.key)
         topic.isStale = true
-        delete(partition, of: &topic, "it has moved to other brokers", .notLeaderOrFollower)
+        delete(partition, of: &topic, "it was reassigned to other brokers", .notLeaderOrFollower)
     }
 
     private func delete(_ partition: Partition, of topic: inout RunningTopic, _ why: String = "the topic was deleted", _ code: ErrorCode = .unknownTopicOrPartition) {

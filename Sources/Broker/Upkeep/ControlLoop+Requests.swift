@@ -24,7 +24,7 @@ extension ControlLoop {
         case let message as UpdateFeaturesRequest: handleUpdateFeatures(message, request)
         case let message as AlterReplicaLogDirsRequest: reply(request.ticket, alterLogDirs(message))
         case let message as UnregisterBrokerRequest: handleUnregisterBroker(message, request)
-        default: invariantFailed("API \(request.ticket.apiKey) was handed to the control loop")
+        default: invariantFailed("API \(request.ticket.apiKey) was misrouted to the control loop")
         }
     }
 
@@ -57,7 +57,7 @@ extension ControlLoop {
     func makeCoordinatorsTopic(_ name: String, _ then: @escaping () -> Void) {
         submit(.autoCreateTopics([name]), deadline: now.instant.adding(milliseconds: Self.autoCreationMaxMs)) { [unowned self] outcome in
             if case .done(.topicsCreated(let topics)) = outcome, let error = topics.first?.error, error.code != .topicAlreadyExists {
-                log(.warning, "A topic for coordinators cannot be made.", [("topic", name), ("reason", error.message)])
+                log(.warning, "Failed to create an internal topic.", [("topic", name), ("reason", error.message)])
             }
             then()
         }
@@ -80,11 +80,11 @@ extension ControlLoop {
     ) -> [Item] {
         switch outcome {
         case .done(let reply):
-            guard let items = items(reply) else { invariantFailed("another command's reply: \(reply)") }
+            guard let items = items(reply) else { invariantFailed("unexpected response to the command: \(reply)") }
             return items
         case .refused(let error): return refused(error)
         case .timedOut:
-            return refused(MetadataError(.requestTimedOut, "The request timed out before it was done."))
+            return refused(MetadataError(.requestTimedOut, "The request timed out."))
         }
     }
 }

@@ -13,7 +13,7 @@ extension ControlLoop {
         if brokers.isEmpty { return }
         let names = brokers.map(\.description).joined(separator: ",")
         log(
-            .warning, "Clients are told one address for several brokers, and these cannot reach each other.",
+            .warning, "Several brokers advertise the same address and cannot forward requests to each other.",
             [("broker.ids", names), ("reason", PeerRoutes.advice("brokers \(names)"))])
     }
 }

@@ -67,7 +67,7 @@ extension ControlLoop {
         scrubbing.mended += scrub.mended
         scrubbing.lost += scrub.lost
         scrubbing.current = nil
-        if scrub.mended > 0 { log(.info, "Damaged batches were put back from other replicas.", [("batches", String(scrub.mended))]) }
-        if scrub.lost > 0 { log(.warning, "Damaged batches could not be put back.", [("batches", String(scrub.lost))]) }
+        if scrub.mended > 0 { log(.info, "Repaired corrupt batches from other replicas.", [("batches", String(scrub.mended))]) }
+        if scrub.lost > 0 { log(.warning, "Failed to repair corrupt batches.", [("batches", String(scrub.lost))]) }
     }
 }

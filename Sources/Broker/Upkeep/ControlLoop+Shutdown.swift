@@ -55,7 +55,7 @@ extension ControlLoop {
             return true
         } catch {
             self.log(
-                .error, "A log could not be closed in order; it will be recovered.",
+                .error, "Failed to close a log cleanly; the next start recovers it.",
                 [
                     ("topic", partition.id.topic), ("partition", String(partition.id.partition)),
                     ("reason", "\(error)"),
@@ -74,7 +74,7 @@ extension ControlLoop {
             if isClean { try directory.markClean() }
         } catch {
             log(
-                .error, "The clean shutdown could not be marked.",
+                .error, "Failed to record the clean shutdown.",
                 [("log.dir", directory.disk.name), ("reason", "\(error)")])
         }
     }

@@ -50,8 +50,8 @@ extension ControlLoop {
                 log(
                     report.damagedWrites == 0 ? .info : .error,
                     report.damagedWrites == 0
-                        ? "Completed a log directory's files from its journal."
-                        : "A journal is damaged; acknowledged records may be lost where the logs' files lack them too.",
+                        ? "Replayed the journal of a log directory."
+                        : "A journal is corrupt; acknowledged records that had not reached the segment files may be lost.",
                     [
                         ("log.dir", directory.disk.disk.name), ("bytes.read", String(report.bytesRead)),
                         ("bytes.restored", String(report.bytesRestored)), ("damaged.writes", String(report.damagedWrites)),
@@ -117,7 +117,7 @@ extension ControlLoop {
             return emit(.failed(StartError("The broker cannot be registered: \(error)")))
         }
         log(
-            .critical, "The broker cannot be registered again; it serves no partitions to new clients.",
+            .critical, "Failed to re-register the broker; it serves no partitions to new clients.",
             [("reason", "\(error)")])
     }
 

@@ -17,12 +17,12 @@ extension ControlLoop {
             let time = directories[index].disk.takeSyncTime()
             directories[index].pace.note(time, limitMs: limitMs)
             if directories[index].pace.isSlow == wasSlow { continue }
-            let syncMs = time == .max ? "none ended" : String((time ?? 0) / 1_000_000)
+            let syncMs = time == .max ? "unfinished" : String((time ?? 0) / 1_000_000)
             let fields = [("log.dir", directories[index].disk.disk.name), ("sync.ms", syncMs)]
             if wasSlow {
-                log(.info, "A log directory is quick again.", fields)
+                log(.info, "A log directory's fsync latency is back to normal.", fields)
             } else {
-                log(.warning, "A log directory is slow; other brokers are to lead its partitions.", fields)
+                log(.warning, "A log directory is slow to fsync; moving leadership of its partitions to other brokers.", fields)
             }
         }
         tellStrain()

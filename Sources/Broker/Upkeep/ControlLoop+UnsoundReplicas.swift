@@ -59,7 +59,7 @@ extension ControlLoop {
     func report(_ replicas: [UnsoundReplica]) {
         for replica in replicas.prefix(20) {
             log(
-                .warning, "A replica may lack what it had, and is to get it back from others.",
+                .warning, "A replica may have lost records and must catch up from other replicas.",
                 [("topic", image.topic(replica.key.topic)?.name ?? ""), ("partition", String(replica.key.partition))])
         }
         for case let directory? in directories.map(\.directory) {

@@ -53,7 +53,7 @@ extension ControlLoop {
         case let move as LogMove: ended(move)
         case let scrub as LogScrub: ended(scrub)
         case let cleaning as LogCleaning: ended(cleaning)
-        default: invariantFailed("another loop's work came to the control loop")
+        default: invariantFailed("another loop's work was misrouted to the control loop")
         }
     }
 
@@ -64,7 +64,7 @@ extension ControlLoop {
         for (partition, segments, start, loops) in round.deletions {
             wake(loops, for: partition)
             log(
-                .info, "Retention took segments away.",
+                .info, "Retention deleted log segments.",
                 [
                     ("topic", partition.id.topic), ("partition", String(partition.id.partition)),
                     ("segments", String(segments.count)), ("log.start.offset", String(start.value)),

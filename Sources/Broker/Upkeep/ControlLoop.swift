@@ -166,7 +166,7 @@ package final class ControlLoop {
         while bits != 0 {
             let loop = LoopID(bits.trailingZeroBitCount)
             bits &= bits - 1
-            invariant(loop.index < broker.config.dataLoops, "loop \(loop.index) waits for \(partition.id)")
+            invariant(loop.index < broker.config.dataLoops, "unknown data loop \(loop.index) is waiting for \(partition.id)")
             outbound.append(.post(.data(.advanced([partition]), to: loop)))
         }
     }
@@ -188,7 +188,7 @@ package final class ControlLoop {
 
     private func synced(_ outcome: SyncOutcome) {
         switch outcome.owner {
-        case .metadataLog, .snapshot, .journalGrowth: invariantFailed("another loop's sync came to the control loop")
+        case .metadataLog, .snapshot, .journalGrowth: invariantFailed("another loop's fsync was misrouted to the control loop")
         case .journal(let disk, let ticket):
             if let error = outcome.error { return failed(disk, error) }
             _ = disk.journal?.ended(ticket)

@@ -123,7 +123,7 @@ struct DirectoryOrders {
 
     mutating func ended(_ work: DirectoryWork) {
         guard let index = queues.firstIndex(where: { $0.running?.work === work }) else {
-            invariantFailed("orders were carried out that were not under way")
+            invariantFailed("completed directory operations that were not in progress")
         }
         queues[index].running = nil
         for order in work.orders {

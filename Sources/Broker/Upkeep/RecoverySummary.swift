@@ -27,7 +27,7 @@ struct RecoverySummary {
     mutating func addMissing(_ id: TopicPartition) {
         lines.append(
             LogLine(
-                .warning, "A partition's directory was not there; it begins empty.",
+                .warning, "A partition's directory is missing; the replica starts empty.",
                 [("topic", id.topic), ("partition", String(id.partition))]))
     }
 
@@ -36,7 +36,7 @@ struct RecoverySummary {
     mutating func addLoss(_ id: TopicPartition, endOffset: Offset, highWatermark: Offset) {
         lines.append(
             LogLine(
-                .error, "A log ends before what had been committed: records are lost.",
+                .error, "A log ends before its high watermark; this replica lost committed records.",
                 [
                     ("topic", id.topic), ("partition", String(id.partition)),
                     ("log.end.offset", String(endOffset.value)),

@@ -48,7 +48,7 @@ struct ServerReport {
         case .dump: dumpText
         case .envi: enviText
         case .gtmk: "1\n"
-        case .stmk: "Trace masks are not kept; use the log level.\n"
+        case .stmk: "Trace masks are not supported; use the log level.\n"
         case .hash: "\(hex(Int64(bitPattern: state.coordination.digest)))\n"
         case .mntr: monitorText
         case .wchs:

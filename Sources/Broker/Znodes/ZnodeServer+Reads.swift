@@ -49,7 +49,7 @@ extension ZnodeServer {
         case .setWatches(let request): return setWatches(request, client)
         case .create, .delete, .setData, .setACL, .sync, .ping, .check, .multi, .reconfig, .deleteContainer, .auth,
             .sasl, .closeSession:
-            invariantFailed("\(request.opCode) is no read")
+            invariantFailed("\(request.opCode) is not a read operation")
         }
     }
 
@@ -111,7 +111,7 @@ extension ZnodeServer {
     private func mayWatch(_ paths: [String], _ client: ZooKeeperConnection) -> Bool {
         for path in paths where path.utf8.count > Self.longPathBytes { client.watchedBytes += path.utf8.count }
         if client.watchedBytes <= Self.watchedBytesMax { return true }
-        drop(client, "it watches too many long paths")
+        drop(client, "the client watches too many long paths")
         return false
     }
 
@@ -166,11 +166,11 @@ extension ZnodeServer {
 
     private func tell(_ event: WatchEvent, _ client: ZooKeeperConnection, zxid: Int64) {
         guard let kind = WatcherEvent.Kind(rawValue: event.kind.rawValue) else {
-            invariantFailed("an event without a number: \(event.kind)")
+            invariantFailed("watch event \(event.kind) has no wire code")
         }
         if Canary.losesEvents.isChosen, zxid % 8 == 0 { return }
         if client.connection.output.byteCount > 2 * settings.answerBytesMax {
-            return drop(client, "it does not read what it watches")
+            return drop(client, "the client reads its watch events too slowly")
         }
         write(WatcherEvent(kind, path: event.path).notificationFrame(zxid: zxid), to: client)
     }

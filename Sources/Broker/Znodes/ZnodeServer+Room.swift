@@ -50,7 +50,7 @@ extension ZnodeServer {
         var unread = clients.all.map { (client: $0, bytes: $0.connection.output.byteCount) }.sorted { $0.bytes < $1.bytes }
         var total = unread.reduce(0) { $0 + $1.bytes }
         while total > Self.unreadBytesMax, let most = unread.popLast() {
-            drop(most.client, "all clients together read too slowly, and this one has most to read")
+            drop(most.client, "response buffer limit exceeded, and this client has the largest backlog")
             total -= most.bytes
         }
     }

@@ -12,16 +12,16 @@ extension ZnodeServer {
         // It has seen what is not here yet: another broker serves it without going back in time.
         guard request.lastZxidSeen <= quorum.state.applied.value else {
             return drop(
-                client, "it has seen zxid \(request.lastZxidSeen), this broker has applied \(quorum.state.applied.value)")
+                client, "the client has seen zxid \(request.lastZxidSeen), but this broker has only applied \(quorum.state.applied.value)")
         }
         client.seenZxid = max(0, request.lastZxidSeen)
         guard
             let password = SessionPassword(
                 request.password.isEmpty ? [UInt8](repeating: 0, count: 16) : request.password)
-        else { return drop(client, "its password is of \(request.password.count) bytes") }
+        else { return drop(client, "invalid session password length: \(request.password.count) bytes") }
         if isCutOff, settings.isReadOnlyModeEnabled {
             guard request.isReadOnly == true else {
-                return drop(client, "no leader of the quorum can be reached")
+                return drop(client, "the quorum leader is unreachable")
             }
             return openReadOnly(client, request)
         }
@@ -30,7 +30,7 @@ extension ZnodeServer {
             clamping: min(
                 max(timeout, settings.sessionTimeoutMinMs), settings.sessionTimeoutMaxMs))
         // The time it would wait here in vain is missing where it could be served.
-        guard isVouched(client) else { return drop(client, "no leader of the quorum can be reached") }
+        guard isVouched(client) else { return drop(client, "the quorum leader is unreachable") }
         client.state = .opening(request)
         client.askedForSessionAt = turn.now.instant
         client.connection.isPaused = true  // What it sends behind is read once the session is open.
@@ -52,12 +52,12 @@ extension ZnodeServer {
             // The answer waited until it was applied, and what was decided behind it may be applied by now too: a move that the client
             // had asked for elsewhere and given up, and that came late.
             guard quorum.state.coordination.sessions[session.id]?.broker == quorum.config.nodeID else {
-                return drop(client, "its session moved or ended before it was open")
+                return drop(client, "the session moved or ended during the handshake")
             }
             client.session = session.id
             client.state = .open
             client.connection.isExemptFromIdle = true
-            if let before = take(session.id, to: client) { drop(before, "its session moved to another connection") }
+            if let before = take(session.id, to: client) { drop(before, "the session moved to another connection") }
             quorum.noteHeard(session.id)
             var response = ConnectResponse()
             response.timeoutMs = session.timeoutMs
@@ -72,7 +72,7 @@ extension ZnodeServer {
                 ConnectResponse.expired(isReadOnly: request.isReadOnly == nil ? nil : false).frame, to: client
             )
             finish(client)
-        default: drop(client, "no leader of the quorum can be reached")
+        default: drop(client, "the quorum leader is unreachable")
         }
     }
 
@@ -109,7 +109,7 @@ extension ZnodeServer {
     func endReadOnly() {
         hasReadOnly = false
         for client in clients.all where client.isReadOnly && !client.connection.isClosing {
-            drop(client, "the quorum can be reached again")
+            drop(client, "the quorum is available again; leaving read-only mode")
         }
     }
 
@@ -118,13 +118,13 @@ extension ZnodeServer {
         guard let client = clients.client(ofSession: id) else { return }
         // A client that closes its session is answered before its connection is closed.
         if client.isClosingSession { return }
-        drop(client, "its session ended")
+        drop(client, "the session ended")
     }
 
     /// The session is another broker's now.
     func sessionMoved(_ id: Int64, to broker: BrokerID) {
         guard broker != quorum.config.nodeID, let client = clients.client(ofSession: id) else { return }
-        drop(client, "its session moved to broker \(broker)")
+        drop(client, "the session moved to broker \(broker)")
     }
 
     // MARK: - Identities
@@ -134,7 +134,7 @@ extension ZnodeServer {
         case "digest":
             let digest = Self.digest(auth.auth)
             guard client.identities.reduce(digest.utf8.count, { $0 + $1.id.utf8.count }) <= Self.identityBytesMax else {
-                return drop(client, "it authenticated with too many identities")
+                return drop(client, "the client authenticated with too many identities")
             }
             if let superDigest = settings.superDigest, digest.exact == superDigest.exact {
                 add(.superuser, to: client)

@@ -29,7 +29,7 @@ extension ZnodeServer {
         if hasReadOnly, !isCutOff { endReadOnly() }
         guard turn.now.instant >= vouchedForAll else { return }
         for client in waiting where !isVouched(client) {
-            drop(client, "no leader of the quorum can be reached")
+            drop(client, "the quorum leader is unreachable")
         }
     }
 

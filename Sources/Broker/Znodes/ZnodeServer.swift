@@ -80,7 +80,7 @@ package final class ZnodeServer {
             }
             let length = Int(Int32(bigEndian: rest.loadUnaligned(as: Int32.self)))
             guard length >= 0, length <= settings.frameBytesMax else {
-                drop(client, "its frame has a length of \(length)")
+                drop(client, "invalid request size \(length); the limit is zookeeper.jute.maxbuffer")
                 break
             }
             guard rest.count - 4 >= length else { break }
@@ -104,8 +104,8 @@ package final class ZnodeServer {
         var at = 0
         switch client.state {
         case .greeting: greet(client, try ConnectRequest(frame, &at))
-        case .opening: drop(client, "it asks before its session is open")
-        case .open where !isVouched(client): drop(client, "no leader of the quorum can be reached")
+        case .opening: drop(client, "the client sent a request before its session was established")
+        case .open where !isVouched(client): drop(client, "the quorum leader is unreachable")
         case .open:
             let header = try ZooKeeperRequestHeader(frame, &at)
             client.statistics.lastXid = header.xid
@@ -205,7 +205,7 @@ package final class ZnodeServer {
             client.answered(id, slot.request.reply(to: outcome), zxid: answer.index.value)
         case .fresh:
             guard case .sync(let path) = slot.request else {
-                invariantFailed("\(slot.request) was answered as a sync")
+                invariantFailed("unexpected sync response to \(slot.request)")
             }
             client.answered(id, .path(path), zxid: answer.index.value)
         case .quorum(let reply):
@@ -215,8 +215,8 @@ package final class ZnodeServer {
             client.answered(id, reconfigured(reply), zxid: answer.index.value)
         case .notLeader:
             // Whether it came to pass nobody knows: to its client that is a lost connection.
-            return drop(client, "the leader was lost before it answered")
-        case .metadata, .joined: invariantFailed("another question's answer came to a client")
+            return drop(client, "the quorum leader was lost before it responded")
+        case .metadata, .joined: invariantFailed("a metadata response was misrouted to a ZooKeeper client")
         }
         goOn(client)
     }

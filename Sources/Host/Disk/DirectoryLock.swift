@@ -22,7 +22,7 @@ struct DirectoryLock: ~Copyable {
             throw DiskError(
                 .io(code), "lock", path,
                 detail:
-                    "another broker\(owner.map { " (pid \($0))" } ?? "") is using this directory; stop it, or name another"
+                    "another broker\(owner.map { " (pid \($0))" } ?? "") is using this directory; stop it, or use a different directory"
             )
         }
         let text = "\(getpid())\n"

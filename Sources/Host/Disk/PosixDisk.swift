@@ -44,7 +44,7 @@ package final class PosixDisk: Disk {
     package func release() {
         offline.set()
         let descriptors = files.withLock { files in
-            invariant(!files.isInUse, "\(name) is let go of while its files are in use")
+            invariant(!files.isInUse, "\(name) was released while its files are in use")
             return files.forgetAll()
         }
         for descriptor in descriptors { Glibc.close(descriptor) }

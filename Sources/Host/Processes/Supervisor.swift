@@ -111,21 +111,21 @@ package final class Supervisor {
         if stopping != nil { return }
         let what =
             switch end {
-            case .exit(let code): "ended with code \(code)"
-            case .signal(let signal): "was ended by signal \(signal) (\(String(cString: strsignal(signal))))"
+            case .exit(let code): "exited with code \(code)"
+            case .signal(let signal): "was killed by signal \(signal) (\(String(cString: strsignal(signal))))"
             }
         let who = "\(programs[index].name) (pid \(pid)) \(what)"
         if !slots[index].wasReady {
-            report(.note("\(who) before it was ready; its last lines are above"))
+            report(.note("\(who) before it was ready; see its output above"))
             return stop(code: 1)
         }
         guard restarts else {
             let left = slots.count { $0.child != nil }
-            return report(.note(left == 0 ? "\(who); none is left" : "\(who); \(left) go on"))
+            return report(.note(left == 0 ? "\(who); no brokers are running" : "\(who); \(left) still running"))
         }
         let delay = wasReady ? 0 : Self.restartDelayMs
         slots[index].startAt = SystemClock.instant().adding(milliseconds: delay)
-        report(.note("\(who); it is started again"))
+        report(.note("\(who); restarting it"))
     }
 
     // MARK: - All of them
@@ -153,7 +153,7 @@ package final class Supervisor {
         self.stopping!.killAt = .distantFuture
         for index in slots.indices {
             guard let child = slots[index].child else { continue }
-            report(.note("\(programs[index].name) (pid \(child.pid)) does not stop; it is killed"))
+            report(.note("\(programs[index].name) (pid \(child.pid)) did not stop in time; killing it"))
             child.send(SIGKILL)
         }
     }

@@ -153,7 +153,7 @@ extension OpenListener {
         if descriptor < 0 {
             let hint =
                 errno == EADDRINUSE
-                ? "the port is in use; stop the other program or take another port"
+                ? "the port is in use; stop the other program or choose another port"
                 : String(cString: strerror(errno))
             throw problem(hint)
         }

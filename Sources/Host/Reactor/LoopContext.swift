@@ -106,7 +106,7 @@ final class LoopContext: Sendable {
     /// Has the pool write and sync what is wanted.
     func sync(_ request: SyncRequest) {
         guard let pool = syncPools[ObjectIdentifier(request.disk)] else {
-            invariantFailed("a sync of a disk that the host does not know: \(request.disk.name)")
+            invariantFailed("fsync requested for the unknown disk \(request.disk.name)")
         }
         let start = SystemClock.instant()
         request.owner.begins()
@@ -117,7 +117,7 @@ final class LoopContext: Sendable {
     }
 
     private static func cannotDial(_ dial: Dial) {
-        invariantFailed("\(dial.host) is dialed by a loop that has no connections")
+        invariantFailed("a loop without networking tried to connect to \(dial.host)")
     }
 }
 

@@ -30,11 +30,11 @@ package protocol LoopLogic: AnyObject, SendableMetatype {
 
 extension LoopLogic {
     package func dialed(_ token: UInt64, peer: String, now: Moment) -> BrokerConnection? {
-        invariantFailed("a connection to \(peer) that nobody asked for")
+        invariantFailed("unexpected outbound connection to \(peer)")
     }
 
     package func dialFailed(_ token: UInt64, _ failure: DialFailure, now: Moment) {
-        invariantFailed("a connection failed that nobody asked for: \(failure.reason)")
+        invariantFailed("failure of an unknown outbound connection: \(failure.reason)")
     }
 
     package func shutdown(now: Moment) {}

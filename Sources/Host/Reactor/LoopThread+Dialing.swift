@@ -97,7 +97,7 @@ extension LoopThread {
             }
             if case .connecting(let descriptor, let address) = entry.stage {
                 close(descriptor)
-                entry.reason = "\(address): no answer"
+                entry.reason = "\(address): connection timed out"
                 entry.isRefused = false
                 if now.instant < entry.deadline, !entry.addresses.isEmpty {
                     dials[number] = entry

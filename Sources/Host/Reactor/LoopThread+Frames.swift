@@ -67,7 +67,7 @@ extension LoopThread {
         }
         if closed == 0 { return }
         context.logger.warning(
-            "Closed connections whose requests did not arrive.",
+            "Closed connections that did not send a complete request in time.",
             metadata: ["connections": "\(closed)", "loop": "\(id.index)"])
     }
 

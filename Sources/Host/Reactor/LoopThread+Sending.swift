@@ -206,11 +206,11 @@ extension LoopThread {
         -> Progress
     {
         context.logger.warning(
-            "Closed a connection whose answer could not be read from disk.",
+            "Closed a connection whose response could not be read from disk.",
             metadata: [
                 "peer": "\(connection.broker.peer)", "disk": "\(region.disk.name)",
                 "position": "\(region.position)",
-                "error": "\(error.map { "\($0)" } ?? "the file is shorter than it was")",
+                "error": "\(error.map { "\($0)" } ?? "unexpected end of file")",
             ])
         context.post(.control(.segmentUnreadable(region.disk, region.file)))
         return .gone

@@ -77,8 +77,8 @@ package final class RequestMemory: Sendable {
         let granted = state.withLock { state in
             state.taken += bytes
             if endsPlace { state.places -= 1 }
-            invariant(state.taken >= 0, "requests hold \(state.taken) bytes")
-            invariant(state.places >= 0, "\(state.places) frames have a place")
+            invariant(state.taken >= 0, "negative request memory: \(state.taken) bytes")
+            invariant(state.places >= 0, "negative count of request memory reservations: \(state.places)")
             if state.waiting.isEmpty || !fits(state.leastWaiting, state) { return [Waiter]() }
             return takeFitting(&state, now)
         }

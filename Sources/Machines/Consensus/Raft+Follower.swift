@@ -77,7 +77,7 @@ extension Raft {
     }
 
     private mutating func truncate(to end: Offset) {
-        invariant(end >= committed, "cut to \(end), below what is committed: \(committed)")
+        invariant(end >= committed, "truncating to \(end), below the commit offset \(committed)")
         log.truncate(to: end)
         durableEnd = min(durableEnd, end)
         allegiance.reported = min(allegiance.reported, end)

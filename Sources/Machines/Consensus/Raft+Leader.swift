@@ -106,7 +106,7 @@ extension Raft {
         if office.replicas[i].isGettingSnapshot { return nextChunk(i) }
         let from = office.replicas[i].next
         guard let previous = log.position(at: from) else {
-            invariantFailed("streaming to \(key) from \(from), which is gone; the log begins at \(log.start)")
+            invariantFailed("replicating to \(key) from \(from), before the log start \(log.start)")
         }
         var end = from
         if from < log.end.end, office.replicas[i].inFlight.count < config.appendsInFlightMax {
@@ -218,7 +218,7 @@ extension Raft {
         if let voterSet {
             invariant(
                 voterSet.isOneChange(from: voters), "more than one voter changes: \(voters) -> \(voterSet)")
-            invariant(voterSets.last.map { $0.offset < committed } ?? true, "two changes of voters at once")
+            invariant(voterSets.last.map { $0.offset < committed } ?? true, "concurrent voter changes")
             office.isChangingVoters = true
             changeVoters { $0.append(PlacedVoterSet(offset: end + -1, voters: voterSet)) }
         }

@@ -20,13 +20,13 @@ extension Raft {
     // MARK: Our own
 
     mutating func snapshotTaken(_ id: SnapshotID, bytes: Int64, logStart: Offset) {
-        invariant(id.end <= committed, "a snapshot up to \(id), committed is \(committed)")
-        invariant(logStart <= id.end, "the log begins at \(logStart), behind its snapshot \(id)")
+        invariant(id.end <= committed, "snapshot \(id) is after the commit offset \(committed)")
+        invariant(logStart <= id.end, "the log starts at \(logStart), after its snapshot \(id)")
         if id == snapshot { return remade(bytes: bytes, logStart: logStart) }
         guard id.end > snapshot.end else { return }  // Another came from the leader meanwhile.
         invariant(
             log.position(at: id.end) == id,
-            "a snapshot up to \(id), there is \(String(describing: log.position(at: id.end)))")
+            "snapshot \(id) does not match the log position \(String(describing: log.position(at: id.end)))")
         snapshot = id
         snapshotBytes = bytes
         log.drop(below: logStart)

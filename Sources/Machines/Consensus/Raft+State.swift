@@ -46,21 +46,21 @@ extension Raft {
     /// What must hold after every step. O(n): for tests and simulations.
     package func checkInvariants() {
         invariant(
-            log.start.end <= snapshot.end, "the log begins at \(log.start), behind its snapshot \(snapshot)")
+            log.start.end <= snapshot.end, "the log starts at \(log.start), after its snapshot \(snapshot)")
         invariant(
             snapshot.end <= committed,
-            "the snapshot \(snapshot) reaches beyond what is committed: \(committed)")
+            "snapshot \(snapshot) is after the commit offset \(committed)")
         invariant(committed <= log.end.end, "committed up to \(committed), the log ends at \(log.end)")
         invariant(durableEnd <= log.end.end, "durable up to \(durableEnd), the log ends at \(log.end)")
         invariant(durableEnd >= snapshot.end, "durable up to \(durableEnd), the snapshot is \(snapshot)")
-        invariant(log.position(at: snapshot.end) == snapshot, "the snapshot \(snapshot) is not of this log")
+        invariant(log.position(at: snapshot.end) == snapshot, "snapshot \(snapshot) does not match the log")
         invariant(log.end.term <= term, "entries of term \(log.end.term) in term \(term)")
         for (a, b) in zip(log.runs, log.runs.dropFirst()) {
-            invariant(a.end < b.end, "runs \(a), \(b) do not rise")
-            invariant(a.term < b.term, "terms of runs \(a), \(b) do not rise")
+            invariant(a.end < b.end, "offsets of runs \(a), \(b) do not increase")
+            invariant(a.term < b.term, "terms of runs \(a), \(b) do not increase")
         }
         for (a, b) in zip(voterSets, voterSets.dropFirst()) {
-            invariant(a.offset < b.offset, "voter sets at \(a.offset), \(b.offset)")
+            invariant(a.offset < b.offset, "voter sets at \(a.offset), \(b.offset) are out of order")
         }
         if let last = voterSets.last {
             invariant(last.offset < log.end.end, "a voter set at \(last.offset), the log ends at \(log.end)")
@@ -68,30 +68,30 @@ extension Raft {
         switch role {
         case .leader:
             invariant(leader == me, "a leader that follows \(String(describing: leader))")
-            invariant(hardState.owes == nil, "a leader owes \(String(describing: hardState.owes))")
+            invariant(hardState.owes == nil, "the leader has not recovered its lost entries up to \(String(describing: hardState.owes))")
             for replica in office.replicas { checkInvariants(of: replica) }
         case .follower:
             invariant(leader != me, "a follower follows itself")
         case .preCandidate, .candidate:
             invariant(leader == nil, "a \(role) follows \(String(describing: leader))")
         }
-        if role != .leader { invariant(office.replicas.isEmpty, "a \(role) replicates") }
-        if role != .leader, canStand { invariant(electionDeadline < .distantFuture, "nobody will stand") }
+        if role != .leader { invariant(office.replicas.isEmpty, "a \(role) has replication state") }
+        if role != .leader, canStand { invariant(electionDeadline < .distantFuture, "an eligible voter has no election deadline") }
     }
 
     private func checkInvariants(of replica: Progress) {
         invariant(
-            replica.match <= replica.next, "\(replica.key) holds \(replica.match), gets \(replica.next) next")
+            replica.match <= replica.next, "\(replica.key): match offset \(replica.match) is after next offset \(replica.next)")
         invariant(
             replica.next <= log.end.end,
-            "\(replica.key) gets \(replica.next) next, the log ends at \(log.end)")
+            "\(replica.key): next offset \(replica.next) is after the log end \(log.end)")
         invariant(
             replica.inFlight.count <= config.appendsInFlightMax,
-            "\(replica.inFlight.count) appends on their way")
+            "too many appends in flight: \(replica.inFlight.count)")
         if !replica.isGettingSnapshot {
             invariant(
                 log.position(at: replica.next) != nil,
-                "\(replica.key) gets \(replica.next) next, the log begins at \(log.start)")
+                "\(replica.key): next offset \(replica.next) is before the log start \(log.start)")
         }
     }
 }

@@ -73,7 +73,7 @@ package struct Raft: Sendable {
     package init(config: RaftConfig, restored: RaftRestored, seed: UInt64, now: Instant) {
         let snapshot = restored.snapshot
         let start = restored.logStart
-        invariant(start <= snapshot.end, "the log begins at \(start), behind its snapshot \(snapshot)")
+        invariant(start <= snapshot.end, "the log starts at \(start), after its snapshot \(snapshot)")
         var log = TermRuns(start: LogPosition(end: start, term: start == 0 ? 0 : .unknown))
         if start == snapshot.end { log = TermRuns(start: snapshot) }
         for run in restored.runs { log.append(upTo: run.end, term: run.term) }

@@ -39,8 +39,8 @@ package struct TermRuns: Equatable, Sendable {
 
     /// The terms of entries `from..<end`, in runs.
     package func slice(from: Offset, to end: Offset) -> [LogPosition] {
-        invariant(from >= start.end, "entries from \(from) are gone, the log begins at \(start)")
-        invariant(end <= self.end.end, "entries up to \(end) wanted, the log ends at \(self.end)")
+        invariant(from >= start.end, "requested entries from \(from), before the log start \(start)")
+        invariant(end <= self.end.end, "requested entries up to \(end), after the log end \(self.end)")
         if from >= end { return [] }
         var slice: [LogPosition] = []
         for run in runs[index(of: from)...] {
@@ -69,15 +69,15 @@ package struct TermRuns: Equatable, Sendable {
     }
 
     package mutating func append(upTo offset: Offset, term: LeaderEpoch) {
-        invariant(offset > end.end, "an append up to \(offset) behind the log's end \(end)")
-        invariant(term >= end.term, "term \(term) behind entries of term \(end.term)")
+        invariant(offset > end.end, "append up to \(offset) does not extend the log end \(end)")
+        invariant(term >= end.term, "appending term \(term) after entries of term \(end.term)")
         if let last = runs.last, last.term == term { runs.removeLast() }
         runs.append(LogPosition(end: offset, term: term))
     }
 
     /// Keeps what is below `offset`.
     package mutating func truncate(to offset: Offset) {
-        invariant(offset >= start.end, "cut to \(offset), the log begins at \(start)")
+        invariant(offset >= start.end, "truncating to \(offset), before the log start \(start)")
         guard offset < end.end else { return }
         if offset == start.end {
             runs = []
@@ -91,7 +91,7 @@ package struct TermRuns: Equatable, Sendable {
 
     /// The log begins at `offset` now.
     package mutating func drop(below offset: Offset) {
-        invariant(offset <= end.end, "a log that ends at \(end) is to begin at \(offset)")
+        invariant(offset <= end.end, "new log start \(offset) is after the log end \(end)")
         guard offset > start.end, let start = position(at: offset) else { return }
         runs.removeSubrange(..<(runs.firstIndex { $0.end > offset } ?? runs.endIndex))
         self.start = start

@@ -38,7 +38,7 @@ package struct VoterSet: Hashable, Sendable {
 
     package init(_ voters: [Voter]) {
         self.voters = voters.sorted { $0.key < $1.key }
-        invariant(Set(voters.map(\.key.id)).count == voters.count, "a broker votes twice: \(voters)")
+        invariant(Set(voters.map(\.key.id)).count == voters.count, "duplicate broker id in the voter set: \(voters)")
     }
 
     /// For what comes from a file or another broker.

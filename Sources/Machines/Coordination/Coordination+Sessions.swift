@@ -32,7 +32,7 @@ extension Coordination {
         if let broker, session.broker != broker { throw .sessionMoved }
         for path in ephemerals(of: id) {
             guard let parentPath = path.parent, let parent = node(parentPath), let node = node(path) else {
-                invariantFailed("\(path) is an ephemeral node of session \(id) and is not there")
+                invariantFailed("ephemeral znode \(path) of session \(id) does not exist")
             }
             enterDeletion(of: path, node, from: parent, at: parentPath, now)
         }
@@ -78,7 +78,7 @@ extension Coordination {
         var keys = Set((tree.ephemerals[session] ?? []).filter { overlay.nodes[$0] == nil })
         for (key, node) in overlay.nodes where node.head?.owner.session == session { keys.insert(key) }
         return keys.sorted().map { key in
-            guard let path = ZnodePath(key.text) else { invariantFailed("\(key) is no path") }
+            guard let path = ZnodePath(key.text) else { invariantFailed("invalid znode path \(key)") }
             return path
         }
     }

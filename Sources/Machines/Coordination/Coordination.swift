@@ -106,15 +106,15 @@ package struct Coordination: Sendable {
             invariant(sessions[session.id] == nil, "session \(session.id) is created twice")
             sessions[session.id] = session
         case .sessionMoved(let id, let broker, let timeoutMs):
-            invariant(sessions[id] != nil, "session \(id) moves and is not there")
+            invariant(sessions[id] != nil, "cannot move the unknown session \(id)")
             sessions[id]?.broker = broker
             sessions[id]?.timeoutMs = timeoutMs
         case .sessionClosed(let id):
-            invariant(sessions[id] != nil, "session \(id) is closed and is not there")
+            invariant(sessions[id] != nil, "cannot close the unknown session \(id)")
             sessions[id] = nil
             if Canary.keepsEphemerals.isChosen { break }
             for key in (tree.ephemerals[id] ?? []).sorted() {
-                guard let path = ZnodePath(key.text) else { invariantFailed("\(key) is no path") }
+                guard let path = ZnodePath(key.text) else { invariantFailed("invalid znode path \(key)") }
                 replay(.delete(path), moment, &changes)
             }
         }

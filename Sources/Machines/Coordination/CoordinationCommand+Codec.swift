@@ -168,7 +168,7 @@ extension ZnodeKind {
         let flags = try input.byte()
         let ttl: Int64? = flags == 5 || flags == 6 ? try input.zigzag64() : nil
         do { try self.init(flags: Int32(flags), ttl: ttl) } catch {
-            throw .malformed(at: place, "\(flags) is no kind of znode")
+            throw .malformed(at: place, "invalid znode create mode \(flags)")
         }
     }
 }

@@ -81,7 +81,7 @@ extension ZnodeResult {
         case .checked: self = .checked
         case .failed:
             guard let error = CoordinationError(rawValue: try input.zigzag32()) else {
-                throw input.malformed("an unknown error")
+                throw input.malformed("unknown error code")
             }
             self = .failed(error)
         }

@@ -30,7 +30,7 @@ extension FieldReader {
     mutating func path() throws(FieldError) -> ZnodePath {
         let start = at
         guard let path = ZnodePath(try string()) else {
-            throw .malformed(at: start, "text that is no znode's path")
+            throw .malformed(at: start, "invalid znode path")
         }
         return path
     }

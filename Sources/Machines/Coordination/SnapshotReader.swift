@@ -48,16 +48,16 @@ package struct SnapshotReader: Sendable {
             at = start + Int(length)
             return start..<at
         }
-        throw .malformed(at: position + at, "a record's length of more than 64 bits")
+        throw .malformed(at: position + at, "record length exceeds 64 bits")
     }
 
     private mutating func readRecord(_ input: inout FieldReader) throws(FieldError) {
-        if whole != nil { throw malformed(input, "a record behind the end") }
+        if whole != nil { throw malformed(input, "record after the end marker") }
         let number = try input.varint()
         guard let type = SnapshotRecord(rawValue: number) else {
             throw .unknownType(number, at: position + input.at)
         }
-        if (lastZxid == nil) != (type == .header) { throw malformed(input, "a header that is not first") }
+        if (lastZxid == nil) != (type == .header) { throw malformed(input, "missing or repeated header") }
         switch type {
         case .header:
             try input.version()
@@ -67,27 +67,27 @@ package struct SnapshotReader: Sendable {
         case .session:
             let session = try input.session()
             guard sessions.updateValue(session, forKey: session.id) == nil else {
-                throw malformed(input, "a session that was there before")
+                throw malformed(input, "duplicate session")
             }
         case .end: whole = try readEnd(&input)
         }
-        if !input.isAtEnd { throw malformed(input, "bytes left over") }
+        if !input.isAtEnd { throw malformed(input, "unexpected trailing bytes") }
     }
 
     private mutating func readNode(_ input: inout FieldReader) throws(FieldError) {
         let depth = try input.varint()
         guard depth <= UInt64(open.count), depth <= UInt64(ZnodePath.depthMax), depth > 0 || nodeCount == 0
         else {
-            throw malformed(input, "a node without its parent")
+            throw malformed(input, "znode without a parent")
         }
         try close(downTo: Int(depth), input)
         let text = try input.string()
         guard let name = depth > 0 ? ZnodePath.name(text[...]) : text.isEmpty ? "" : nil else {
-            throw malformed(input, "text that is no znode's name")
+            throw malformed(input, "invalid znode name")
         }
         let list = try input.varint()
         guard list < UInt64(lists.count) else {
-            throw malformed(input, "an access list that was not there before")
+            throw malformed(input, "reference to an unknown ACL")
         }
         let head = try ZnodeHead(from: &input, acl: lists[Int(list)])
         open.append((name, Znode(head, data: try input.data())))
@@ -101,10 +101,10 @@ package struct SnapshotReader: Sendable {
         while open.count > max(depth, 1) {
             let (name, node) = open.removeLast()
             if node.head.owner.session != nil, !node.children.isEmpty {
-                throw malformed(input, "an ephemeral node with children")
+                throw malformed(input, "ephemeral znode with children")
             }
             guard open[open.count - 1].node.adopt(node, named: name) else {
-                throw malformed(input, "a node that was there before")
+                throw malformed(input, "duplicate znode")
             }
         }
     }
@@ -115,13 +115,13 @@ package struct SnapshotReader: Sendable {
         let nodes = try input.varint()
         let sessions = try input.varint()
         guard nodes == nodeCount, sessions == UInt64(self.sessions.count) else {
-            throw malformed(input, "not as many nodes and sessions as were written")
+            throw malformed(input, "znode or session count mismatch")
         }
         try close(downTo: 1, input)
-        guard let root = open.popLast()?.node, let lastZxid else { throw malformed(input, "no root") }
+        guard let root = open.popLast()?.node, let lastZxid else { throw malformed(input, "missing root znode") }
         let tree = ZnodeTree(root: root)
         for owner in tree.ephemerals.keys where self.sessions[owner] == nil {
-            throw malformed(input, "an ephemeral node without its session")
+            throw malformed(input, "ephemeral znode without a session")
         }
         return Coordination(tree: tree, sessions: self.sessions, lastZxid: lastZxid, config: config)
     }

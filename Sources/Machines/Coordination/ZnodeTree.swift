@@ -68,11 +68,11 @@ package struct ZnodeTree: Hashable, Sendable {
 
     /// - Returns: the parent's access list.
     mutating func create(_ path: ZnodePath, _ node: Znode) -> ACL {
-        guard let name = path.names.last else { invariantFailed("the root is created") }
+        guard let name = path.names.last else { invariantFailed("cannot create the root znode") }
         let zxid = node.head.czxid
         let acl = changeParent(of: path) { parent in
             let isNew = parent.adopt(node, named: name)
-            invariant(isNew, "\(path) is created and is there, zxid \(zxid)")
+            invariant(isNew, "cannot create \(path): it already exists, zxid \(zxid)")
             parent.head.childCreated(zxid: zxid)
             return node.usage
         }
@@ -83,13 +83,13 @@ package struct ZnodeTree: Hashable, Sendable {
 
     /// - Returns: the access lists of the node as it was, and of its parent.
     mutating func delete(_ path: ZnodePath, zxid: Int64) -> (own: ACL, parent: ACL) {
-        guard let name = path.names.last else { invariantFailed("the root is deleted") }
+        guard let name = path.names.last else { invariantFailed("cannot delete the root znode") }
         var deleted: Znode?
         let acl = changeParent(of: path) { parent in
             guard let node = parent.disown(name) else {
-                invariantFailed("\(path) is deleted and is not there, zxid \(zxid)")
+                invariantFailed("cannot delete \(path): it does not exist, zxid \(zxid)")
             }
-            invariant(node.children.isEmpty, "\(path) is deleted and has children, zxid \(zxid)")
+            invariant(node.children.isEmpty, "cannot delete \(path): it has children, zxid \(zxid)")
             parent.head.childDeleted(zxid: zxid)
             deleted = node
             return -node.usage
@@ -136,7 +136,7 @@ package struct ZnodeTree: Hashable, Sendable {
             acl = node.head.acl
             return growth
         }
-        invariant(growth != nil, "no node at the first \(end) names of \(path), which changes")
+        invariant(growth != nil, "cannot update \(path): no znode at depth \(end)")
         if mortality.before != mortality.after, let changed = end == path.names.count ? path : path.parent {
             mortals.replace(mortality.before, by: mortality.after, changed)
         }
@@ -145,7 +145,7 @@ package struct ZnodeTree: Hashable, Sendable {
 
     private mutating func forgetEphemeral(_ key: ExactText, of session: Int64) {
         let removed = ephemerals[session]?.remove(key)
-        invariant(removed != nil, "\(key) was no ephemeral of session \(session)")
+        invariant(removed != nil, "\(key) is not an ephemeral znode of session \(session)")
         if ephemerals[session]?.isEmpty == true { ephemerals[session] = nil }
     }
 

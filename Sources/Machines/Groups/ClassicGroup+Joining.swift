@@ -85,7 +85,7 @@ extension ClassicGroup {
             members[member.id]!.sessionTimeoutMs = request.sessionTimeoutMs
             members[member.id]!.rebalanceTimeoutMs = request.rebalanceTimeout
             hold(member.id, caller)
-            rebalance(because: "\(member.name) joined again with another subscription")
+            rebalance(because: "\(member.name) rejoined to update its subscription or assignment")
         case .empty: invariantFailed("group \(id) is empty and has the member \(member.id)")
         }
     }
@@ -121,7 +121,7 @@ extension ClassicGroup {
         case .stable:
             guard selectProtocol().exact == protocolName?.exact else {
                 hold(member.id, caller)
-                return rebalance(because: "\(member.name) has restarted, and wants something else")
+                return rebalance(because: "\(member.name) has restarted with different protocols")
             }
             // The others need not notice.
             heard(of: member.id)

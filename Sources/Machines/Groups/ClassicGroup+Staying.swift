@@ -115,7 +115,7 @@ extension ClassicGroup {
         rebalance(because: "\(member.name) \(cause)")
     }
 
-    func sessionEnded(_ id: String) { drop(id, because: "was not heard of for \(members[id]?.sessionTimeoutMs ?? 0) ms") }
+    func sessionEnded(_ id: String) { drop(id, because: "sent no heartbeat for \(members[id]?.sessionTimeoutMs ?? 0) ms") }
 
     func idExpired(_ id: String) {
         guard dropUnusedID(id) else { return }
@@ -127,7 +127,7 @@ extension ClassicGroup {
         let late = membersInOrder().filter(\.owesSync)
         if late.isEmpty { return }
         for member in late { remove(member.id) }
-        rebalance(because: "\(late.map(\.name).joined(separator: ", ")) did not ask for an assignment in time")
+        rebalance(because: "\(late.map(\.name).joined(separator: ", ")) did not send SyncGroup in time")
     }
 
     // MARK: - Offsets

@@ -42,7 +42,7 @@ extension ConsumerGroup {
         member.rebalanceTimeoutMs = request.rebalanceTimeoutMs < 0 ? request.sessionTimeoutMs : request.rebalanceTimeoutMs
         member.classic = ConsumerMember.Classic(sessionTimeoutMs: request.sessionTimeoutMs, protocols: request.protocols)
         let owned = PartitionSet(subscription.owned.compactMap { topic, partitions in image.topic(named: topic).map { ($0.id, partitions) } })
-        let after = settle(member, owned: owned, image, isNew ? "\(member.name) joined" : "\(member.name) wants other topics")
+        let after = settle(member, owned: owned, image, isNew ? "\(member.name) joined" : "\(member.name) changed its subscription")
         heard(of: after)
         // Now it is to ask for its assignment.
         desk.set(.owing(group: id.exact, member: after.id.exact), inMs: after.rebalanceTimeoutMs)

@@ -30,7 +30,7 @@ extension ConsumerGroup {
         if let pattern = request.subscribedTopicRegex { member.pattern = pattern.isEmpty ? nil : pattern.exact }
         member.classic = nil
         let before = members[member.id]?.assigned.set ?? PartitionSet()
-        let after = settle(member, owned: isJoining ? PartitionSet() : owned, image, isNew ? "\(member.name) joined" : "\(member.name) wants other topics")
+        let after = settle(member, owned: isJoining ? PartitionSet() : owned, image, isNew ? "\(member.name) joined" : "\(member.name) changed its subscription")
         heard(of: after)
 
         var answer = ConsumerGroupHeartbeatResponse()
@@ -105,7 +105,7 @@ extension ConsumerGroup {
         if wantsOther {
             raiseEpoch(because: cause)
         } else if haveTopicsChanged {
-            raiseEpoch(because: "topics that members read have changed")
+            raiseEpoch(because: "the metadata of subscribed topics changed")
         }
         assignIfDue(image)
         let next = reconcile(member, owned, image, wantsOther: wantsOther)
@@ -175,7 +175,7 @@ extension ConsumerGroup {
         guard known.exact == request.memberId.exact else {
             throw GroupRefusal(.fencedInstanceId, "Static member \(request.memberId) with instance id \(instance) was fenced by member \(known).")
         }
-        guard request.memberEpoch == ConsumerMember.awayEpoch else { return drop(known, because: "left for good") }
+        guard request.memberEpoch == ConsumerMember.awayEpoch else { return drop(known, because: "left permanently") }
         // It will be back: its partitions wait for it until its session ends.
         var member = members[known]!
         (member.previousEpoch, member.epoch) = (member.epoch, ConsumerMember.awayEpoch)

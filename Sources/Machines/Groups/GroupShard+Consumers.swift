@@ -117,7 +117,7 @@ extension GroupShard {
         groups[classic.id] = nil
         consumerGroups[classic.id] = group
         group.saveAll()
-        desk.note(classic.id, group.epoch, "a member of the newer protocol turns the classic group into a consumer group")
+        desk.note(classic.id, group.epoch, "upgraded from the classic protocol to the consumer protocol")
         return group
     }
 
@@ -132,7 +132,7 @@ extension GroupShard {
         group.forget()
         groups[id] = classic
         classic.wake()
-        classic.rebalance(because: "the last member of the newer protocol left")
+        classic.rebalance(because: "the last member using the consumer protocol left")
         classic.save()
     }
 
@@ -164,7 +164,7 @@ extension GroupShard {
         if group.found(lookUp.found, in: lookUp.image) {
             // Once for both.
             _ = group.lookAtTopics(in: image, again: true)
-            group.raiseEpoch(because: "other topics match its members' patterns")
+            group.raiseEpoch(because: "the topics matching a subscription pattern changed")
         }
         // Somebody may have come with another one meanwhile.
         desk.set(.patterns(group: lookUp.group.exact), inMs: group.hasNewPatterns ? 1 : 1000)

@@ -130,8 +130,8 @@ package final class GroupShard: CoordinatorMachine {
             switch timer {
             case .session(let group, let member):
                 groups[group]?.sessionEnded(member.text)
-                drop(member.text, of: group.text, because: "was not heard of in time")
-            case .owing(let group, let member): drop(member.text, of: group.text, because: "did not follow the rebalance in time")
+                drop(member.text, of: group.text, because: "sent no heartbeat within the session timeout")
+            case .owing(let group, let member): drop(member.text, of: group.text, because: "exceeded the rebalance timeout")
             case .patterns(let group): lookUpPatterns(of: group.text)
             case .idUnused(let group, let member): groups[group]?.idExpired(member.text)
             case .joined(let group): groups[group]?.joiningEnded()

@@ -16,7 +16,7 @@ func onlyBatch(_ bytes: RawSpan, produceVersion: Int16) throws(Refusal) -> Batch
             throw Refusal(.corruptMessage, "Invalid magic found in record batch: \(magic)")
         case .badLength(let length):
             throw Refusal(
-                .corruptMessage, "Record batch is corrupt: its length, \(length), is less than its header's")
+                .corruptMessage, "Record batch is corrupt: its length, \(length), is smaller than the batch header")
         case .unknownCodec(let id):
             throw Refusal(.unsupportedCompressionType, "Unknown compression type id: \(id)")
         default: throw noBatch(produceVersion)

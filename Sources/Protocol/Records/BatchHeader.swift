@@ -65,7 +65,7 @@ package struct BatchHeader: Equatable, Sendable {
 
     package var codec: Codec {
         guard let codec = Codec(rawValue: UInt8(attributes & 7)) else {
-            invariantFailed("codec \(attributes & 7) passed the header's check")
+            invariantFailed("unknown codec \(attributes & 7) in a validated header")
         }
         return codec
     }

@@ -52,7 +52,7 @@ extension CodecScratch {
         _ input: UnsafeRawBufferPointer, level: Int32, into out: UnsafeMutableRawBufferPointer
     ) -> Int {
         guard let stream = gzipEncoder(level: level) else {
-            invariantFailed("zlib has no encoder of level \(level)")
+            invariantFailed("cannot initialize zlib at level \(level)")
         }
         stream.pointee.next_in = UnsafeMutableRawPointer(mutating: input.baseAddress)?
             .assumingMemoryBound(to: UInt8.self)
@@ -61,7 +61,7 @@ extension CodecScratch {
         stream.pointee.avail_out = UInt32(out.count)
         let result = deflate(stream, Z_FINISH)
         invariant(
-            result == Z_STREAM_END, "zlib stopped at \(result) with \(stream.pointee.avail_out) bytes of room"
+            result == Z_STREAM_END, "deflate returned \(result) with \(stream.pointee.avail_out) bytes of output space left"
         )
         return out.count - Int(stream.pointee.avail_out)
     }

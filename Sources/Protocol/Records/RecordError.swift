@@ -21,3 +21,22 @@ package enum RecordError: Error, Equatable, Sendable {
     /// The records would take more than that once decompressed.
     case tooLarge(limit: Int)
 }
+
+extension RecordError: CustomStringConvertible {
+    @usableFromInline
+    package var description: String {
+        switch self {
+        case .truncated(let at): "truncated at byte \(at)"
+        case .badMagic(let magic): "unsupported magic byte \(magic)"
+        case .badLength(let length): "invalid batch length \(length)"
+        case .unknownCodec(let id): "unknown compression type \(id)"
+        case .badChecksum(let stored, let computed):
+            "checksum mismatch: stored \(stored), computed \(computed)"
+        case .badRecord(let at): "malformed record at byte \(at)"
+        case .badVarint(let at): "invalid varint at byte \(at)"
+        case .badCount(let count): "invalid record count \(count)"
+        case .undecodable(let codec): "invalid \(codec.name) data"
+        case .tooLarge(let limit): "records exceed \(limit) bytes when decompressed"
+        }
+    }
+}

@@ -16,7 +16,7 @@ struct Refusal: Error {
     init(_ error: RecordError) {
         switch error {
         case .tooLarge(let limit):
-            self.init(.messageTooLarge, "The records take more than \(limit) bytes when decompressed")
+            self.init(.messageTooLarge, "The records exceed \(limit) bytes when decompressed")
         case .undecodable(let codec):
             self.init(.invalidRecord, "The records cannot be decompressed with \(codec.name)")
         case .badCount(let count):

@@ -44,7 +44,7 @@ extension Message {
         return [UInt8](unsafeUninitializedCapacity: byteCount) { out, initializedCount in
             var at = 0
             write(UnsafeMutableRawBufferPointer(out), &at, version: version)
-            invariant(at == byteCount, "\(Self.self) v\(version) wrote \(at) bytes, but said \(byteCount)")
+            invariant(at == byteCount, "\(Self.self) v\(version) wrote \(at) bytes, expected \(byteCount)")
             initializedCount = at
         }
     }

@@ -45,16 +45,16 @@ package struct WireError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         let place = field.isEmpty ? "byte \(position)" : "\(field) at byte \(position)"
         switch reason {
-        case .truncated(let wanted): return "\(place): \(wanted) bytes wanted, but the frame ends"
+        case .truncated(let wanted): return "\(place): the frame is truncated; expected \(wanted) bytes"
         case .negativeLength(let length): return "\(place): negative length \(length)"
         case .unexpectedNull: return "\(place): null is not allowed in this version"
         case .countTooLarge(let count): return "\(place): \(count) elements cannot fit into the frame"
         case .varintTooLong: return "\(place): varint too long"
         case .invalidUTF8: return "\(place): not valid UTF-8"
-        case .stringTooLong(let length): return "\(place): a string of \(length) bytes"
+        case .stringTooLong(let length): return "\(place): string too long (\(length) bytes)"
         case .unexpectedValue(let value): return "\(place): unexpected value \(value)"
         case .taggedFieldSize(let tag):
-            return "\(place): tagged field \(tag) does not have the size it claims"
+            return "\(place): tagged field \(tag) does not match its declared size"
         }
     }
 

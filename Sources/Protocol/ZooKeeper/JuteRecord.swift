@@ -25,7 +25,7 @@ extension JuteRecord {
         return [UInt8](unsafeUninitializedCapacity: byteCount) { out, initializedCount in
             var at = 0
             write(UnsafeMutableRawBufferPointer(out), &at)
-            invariant(at == byteCount, "\(Self.self) wrote \(at) bytes, but said \(byteCount)")
+            invariant(at == byteCount, "\(Self.self) wrote \(at) bytes, expected \(byteCount)")
             initializedCount = at
         }
     }
@@ -42,7 +42,7 @@ package func makeFrame(bodySize: Int, _ write: (UnsafeMutableRawBufferPointer, i
         var at = 0
         writeInt32(Int32(truncatingIfNeeded: bodySize), UnsafeMutableRawBufferPointer(out), &at)
         write(UnsafeMutableRawBufferPointer(out), &at)
-        invariant(at == byteCount, "a frame of \(at) bytes, but \(byteCount) were said")
+        invariant(at == byteCount, "wrote a frame of \(at) bytes, expected \(byteCount)")
         initializedCount = at
     }
 }

@@ -44,18 +44,18 @@ struct BatchScanner: ~Copyable {
     mutating func header(at position: Int64) throws(DiskError) -> Found {
         if position == end { return .end }
         guard position >= 0, end - position >= Int64(BatchHeader.byteCount) else {
-            return .damaged("\(end - position) bytes are no header")
+            return .damaged("incomplete batch header (\(end - position) bytes)")
         }
         guard let bytes = try bytes(at: position, count: BatchHeader.byteCount) else {
-            return .damaged("the file is shorter than its size says")
+            return .damaged("unexpected end of file")
         }
         do {
             let header = try BatchHeader(bytes.bytes, at: 0)
             guard Int64(header.sizeInBytes) <= end - position else {
-                return .damaged("a batch of \(header.sizeInBytes) bytes reaches beyond the end")
+                return .damaged("a batch of \(header.sizeInBytes) bytes extends past the end of the segment")
             }
             guard header.baseOffset >= 0, header.lastOffsetDelta >= 0 else {
-                return .damaged("offsets \(header.baseOffset) + \(header.lastOffsetDelta)")
+                return .damaged("invalid base offset \(header.baseOffset) or last offset delta \(header.lastOffsetDelta)")
             }
             return .batch(header)
         } catch {
@@ -68,9 +68,9 @@ struct BatchScanner: ~Copyable {
         let found = try header(at: position)
         guard case .batch(let header) = found else { return found }
         guard let bytes = try bytes(at: position, count: header.sizeInBytes) else {
-            return .damaged("the file is shorter than its size says")
+            return .damaged("unexpected end of file")
         }
-        return batchChecksumHolds(bytes, header: header) ? found : .damaged("its checksum does not hold")
+        return batchChecksumHolds(bytes, header: header) ? found : .damaged("batch checksum mismatch")
     }
 
     /// Exactly `count` bytes, valid until the next call; nil when the file ends before.

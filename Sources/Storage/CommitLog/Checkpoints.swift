@@ -94,7 +94,7 @@ package final class Checkpoints: Sendable {
         for kind in CheckpointKind.allCases {
             let bytes = try disk.readWhole(kind.fileName)
             let table = bytes.map(CheckpointText.offsets) ?? [:]
-            if table == nil { warnings.append("\(kind.fileName) is damaged and counts as missing") }
+            if table == nil { warnings.append("\(kind.fileName) is corrupt and was ignored") }
             if bytes != nil, table != nil { intact.insert(kind) }
             checksums.append(bytes.map(checksum) ?? 0)
             tables.append(table ?? [:])
@@ -115,7 +115,7 @@ package final class Checkpoints: Sendable {
         if journal.isDamaged {
             // What is lost may have been a cut: no recovery point can be trusted.
             for partition in known.rows.keys { known.rows[partition]!.marks.recoveryPoint = nil }
-            warnings.append("\(CheckpointJournal.fileName) is damaged; all logs are read again")
+            warnings.append("\(CheckpointJournal.fileName) is corrupt; scanning all logs in full")
         }
         known.hasOnlyPast = !known.rows.isEmpty || journal.isDamaged
         return Checkpoints(

@@ -27,7 +27,7 @@ package struct DirectoryIdentity: Equatable, Sendable {
 
     static func decode(_ bytes: [UInt8], path: String) throws(LogDirectoryError) -> DirectoryIdentity {
         guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw .damaged(path: path, detail: "it is not text")
+            throw .damaged(path: path, detail: "invalid UTF-8")
         }
         var properties: [Substring: Substring] = [:]
         for line in text.split(separator: "\n") where !line.hasPrefix("#") {
@@ -35,16 +35,16 @@ package struct DirectoryIdentity: Equatable, Sendable {
             properties[line[..<equals]] = line[line.index(after: equals)...]
         }
         guard properties["version"] == "1" else {
-            throw .damaged(path: path, detail: "version \(properties["version"] ?? "missing"), wanted 1")
+            throw .damaged(path: path, detail: "version is \(properties["version"] ?? "missing"), expected 1")
         }
         guard let cluster = properties["cluster.id"], !cluster.isEmpty else {
             throw .damaged(path: path, detail: "cluster.id is missing")
         }
         guard let node = properties["node.id"].flatMap({ Int32($0) }) else {
-            throw .damaged(path: path, detail: "node.id is missing or no number")
+            throw .damaged(path: path, detail: "node.id is missing or not a number")
         }
         guard let directory = properties["directory.id"].flatMap({ UUID128(String($0)) }) else {
-            throw .damaged(path: path, detail: "directory.id is missing or no id")
+            throw .damaged(path: path, detail: "directory.id is missing or invalid")
         }
         return DirectoryIdentity(clusterID: String(cluster), nodeID: BrokerID(node), directoryID: directory)
     }

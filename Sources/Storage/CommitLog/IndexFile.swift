@@ -203,7 +203,7 @@ final class IndexFile<Entry: IndexEntry>: Sendable {
         _ numbers: Range<Int>, _ file: FileID?, _ disk: any Disk, _ mayWait: Bool, _ body: (Entry) -> Void
     ) throws(DiskError) {
         guard !numbers.isEmpty else { return }
-        guard let file else { throw DiskError(.corrupt, "read", path, detail: "there is no such file") }
+        guard let file else { throw DiskError(.corrupt, "read", path, detail: "the file does not exist") }
         let byteCount = numbers.count * Entry.byteCount
         let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: byteCount, alignment: 8)
         defer { buffer.deallocate() }
@@ -214,7 +214,7 @@ final class IndexFile<Entry: IndexEntry>: Sendable {
             : try disk.readResident(file, at: position, into: buffer)
         guard got == byteCount else {
             throw mayWait
-                ? DiskError(.corrupt, "read", path, detail: "shorter than a moment ago")
+                ? DiskError(.corrupt, "read", path, detail: "unexpected end of file")
                 : DiskError(.wouldWait, "read", path)
         }
         let bytes = UnsafeRawBufferPointer(buffer)

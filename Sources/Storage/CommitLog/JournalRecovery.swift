@@ -76,7 +76,7 @@ package struct JournalRecovery {
             try recovery.restore(entry, number: number, bytes, onLoss)
         }) {}
         if try reader.isShortened() {
-            try onLoss("the journal was shortened")
+            try onLoss("the journal is truncated")
         } else if reader.damagedWrites > 0 {
             try onLoss("the journal is corrupt")
         }
@@ -97,7 +97,7 @@ package struct JournalRecovery {
         if entry.offsets.upperBound <= place.marks.recoveryPoint ?? 0 { return }
         let file = try file(of: entry, in: place)
         if entry.isContinuous, place.checked.insert(entry.segment).inserted, try lacksBytes(before: entry, in: file, place) {
-            try onLoss("\(LogPaths.file(entry.partition.description, entry.segment, ".log")) is missing or shortened")
+            try onLoss("\(LogPaths.file(entry.partition.description, entry.segment, ".log")) is missing or truncated")
         }
         guard let file else { return }
         // What is there may be in the page cache only.

@@ -56,7 +56,7 @@ extension Log {
             }
             let size = items[index].header.sizeInBytes
             invariant(
-                size == items[index].bytes.count, "a batch of \(size) bytes in \(items[index].bytes.count)")
+                size == items[index].bytes.count, "batch size \(size) does not match buffer size \(items[index].bytes.count)")
             let last = next + Int64(items[index].header.lastOffsetDelta)
             if mustRoll(
                 adding: size, pending: pending, header: items[index].header, lastOffset: last, now: now)
@@ -175,7 +175,7 @@ extension Log {
             else {
                 // Fewer bytes than a batch needs are the usual end of a fetch; the rest is the leader's mistake.
                 if bytes.count - at > 16, bytes[at + 16] != 2 {
-                    failure = .unfitting("no batch at byte \(at)")
+                    failure = .unfitting("invalid batch header at byte \(at)")
                 }
                 break
             }
@@ -185,7 +185,7 @@ extension Log {
                 break
             }
             guard batchChecksumHolds(batch, header: header) else {
-                failure = .unfitting("the batch at offset \(header.baseOffset) fails its checksum")
+                failure = .unfitting("checksum mismatch in the batch at offset \(header.baseOffset)")
                 break
             }
             headers.append(header)

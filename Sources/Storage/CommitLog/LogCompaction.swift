@@ -144,7 +144,7 @@ package struct LogCompaction {
         if current.position < old.size {
             let count = try copy(old, from: current.position, to: current.fresh, &current.hasChanged)
             guard count > 0 else {
-                throw LogError.corrupted(path: old.path, offset: old.baseOffset, position: current.position, detail: "it ends within a batch")
+                throw LogError.corrupted(path: old.path, offset: old.baseOffset, position: current.position, detail: "the segment ends in the middle of a batch")
             }
             current.position += count
         } else if current.segment + 1 < current.old.upperBound {

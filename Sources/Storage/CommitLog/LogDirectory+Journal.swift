@@ -115,7 +115,7 @@ extension LogDirectory {
         guard let reference = JournalReference.decode(bytes) else {
             throw LogDirectoryError.damaged(
                 path: disk.name + "/" + JournalReference.fileName,
-                detail: "it does not name a journal. To go on without what only the journal has, remove the file")
+                detail: "invalid journal reference. Remove the file to start without the journal; records that are only in the journal will be lost")
         }
         return reference
     }
@@ -129,13 +129,13 @@ extension LogDirectory {
         let file: FileID
         do { file = try place.open(journalFileName, .existing) } catch {
             guard error.reason == .notFound else { throw error }
-            throw missing("there is no such file")
+            throw missing("the file does not exist")
         }
         defer { place.close(file) }
-        guard let reader = try JournalReader(place, file) else { throw missing("it is damaged at its beginning") }
+        guard let reader = try JournalReader(place, file) else { throw missing("its header is corrupt") }
         guard reader.id == reference.id else {
             reader.close()
-            throw missing("the one there is another, or an older copy")
+            throw missing("the file is a different journal, or an older copy")
         }
         completion.withLock { $0 = nil }
         let outcome = try JournalRecovery.run(reader, into: disk, checkpoints, onLoss: recordLoss)

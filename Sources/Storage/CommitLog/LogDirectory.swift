@@ -15,11 +15,11 @@ package enum LogDirectoryError: Error, Equatable, Sendable, CustomStringConverti
         case .disk(let error): "\(error)"
         case .mismatch(let directory, let property, let expected, let found):
             "\(directory) belongs to \(property) \(found), but this broker has \(property) \(expected)"
-        case .damaged(let path, let detail): "\(path) is damaged: \(detail)"
+        case .damaged(let path, let detail): "\(path) is corrupt: \(detail)"
         case .journalMissing(let journal, let place, let why, let reference):
-            "the broker did not stop in order, and its newest records may be in the journal \(journal) alone. It was looked for in \(place): \(why). "
-                + "If log.journal.dirs has changed since, set it back: to move a journal, stop the broker in order, change the setting, start. "
-                + "If the file is lost, removing \(reference) lets the broker start without what only the journal had"
+            "the broker did not shut down cleanly, and its newest records may exist only in the journal \(journal), which cannot be loaded from \(place): \(why). "
+                + "If log.journal.dirs has changed, change it back; a journal can be moved only after a clean shutdown. "
+                + "If the journal is lost, remove \(reference) to start without those records"
         }
     }
 }

@@ -21,12 +21,12 @@ extension LogError: CustomStringConvertible {
         switch self {
         case .disk(let error): "\(error)"
         case .corrupted(let path, let offset, let position, let detail):
-            "\(path) is damaged at position \(position), offset \(offset): \(detail)"
+            "\(path) is corrupt at position \(position), offset \(offset): \(detail)"
         case .offsetOutOfRange(let requested, let start, let end):
-            "offset \(requested) lies outside of \(start) to \(end)"
+            "offset \(requested) is outside the range \(start) to \(end)"
         case .inconsistentTopicID(let path, let expected, let found):
             "\(path) belongs to topic id \(found), not \(expected)"
-        case .stale: "the log has changed meanwhile"
+        case .stale: "the log changed during the operation"
         case .unfitting(let detail): detail
         }
     }

@@ -96,7 +96,7 @@ package struct LogLookUp: Sendable {
 
     private func abortedIndexes(from segment: SegmentView) throws(DiskError) -> [AbortedIndex] {
         do throws(LogError) { return try reader.abortedIndexes(from: segment, cuts: cuts) } catch {
-            throw DiskError(.corrupt, "read", segment.path, detail: "the log was cut")
+            throw DiskError(.corrupt, "read", segment.path, detail: "the log was truncated")
         }
     }
 

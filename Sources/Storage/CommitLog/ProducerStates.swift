@@ -50,7 +50,7 @@ struct ProducerStates: Equatable, Sendable {
         switch verdict {
         case .accepted where isNext(header), .unverified where isNext(header): return verdict
         case .accepted, .unverified, .refused(.outOfOrderSequenceNumber, _):
-            return .refused(.notEnoughReplicas, "\(partition) lacks a batch of this producer that was refused, and comes before this one")
+            return .refused(.notEnoughReplicas, "An earlier batch from this producer to \(partition) was rejected; retry the batches in order")
         case .duplicate, .refused: return verdict
         }
     }
@@ -93,13 +93,13 @@ struct ProducerStates: Equatable, Sendable {
         if case .marker(let marker, let hasOwnEpoch) = transaction { return check(header, marker, hasOwnEpoch, state, partition) }
         if let verdict = checkTransaction(header, transaction, state, partition) { return verdict }
         if state == nil, states.count >= Self.countLimit {
-            return .refused(.notEnoughReplicas, "\(states.count) producers have written to \(partition) within minutes: no more can be told apart")
+            return .refused(.notEnoughReplicas, "\(partition) has reached the limit of \(states.count) recently active producers. Retry later, and reuse producers")
         }
         guard let state, header.baseSequence >= 0, state.epoch >= 0 else { return .accepted }
         if header.producerEpoch > state.epoch {
             return header.baseSequence == 0
                 ? .accepted
-                : outOfOrder(header, partition, "\(header.producerEpoch) is a new epoch: 0 is expected")
+                : outOfOrder(header, partition, "expected 0 for the new epoch \(header.producerEpoch)")
         }
         if let batch = state.duplicate(of: header) { return .duplicate(batch) }
         if header.baseSequence == (state.lastSequence &+ 1) & .max { return .accepted }
@@ -114,7 +114,7 @@ struct ProducerStates: Equatable, Sendable {
         guard header.isTransactional else {
             if !isOpen { return nil }
             return .refused(
-                .invalidTxnState, "Producer \(header.producerID) has a transaction open in \(partition): its records must belong to that")
+                .invalidTxnState, "Producer \(header.producerID) has an open transaction in \(partition) and cannot write non-transactional records")
         }
         if isOpen, state?.epoch == header.producerEpoch { return nil }
         if let batch = state?.duplicate(of: header) { return .duplicate(batch) }
@@ -139,8 +139,8 @@ struct ProducerStates: Equatable, Sendable {
         if marker.coordinatorEpoch < state.coordinatorEpoch {
             return .refused(
                 .transactionCoordinatorFenced,
-                "A marker for producer \(header.producerID) in \(partition) comes from coordinator epoch \(marker.coordinatorEpoch), "
-                    + "and \(state.coordinatorEpoch) was here")
+                "The transaction marker for producer \(header.producerID) in \(partition) has coordinator epoch \(marker.coordinatorEpoch), "
+                    + "which is older than the current epoch \(state.coordinatorEpoch)")
         }
         guard hasOwnEpoch, header.producerEpoch == state.epoch else { return .accepted }
         return .duplicate(ProducerBatch(lastSequence: -1, lastOffset: state.lastMarker, offsetDelta: 0, timestamp: state.lastTimestamp))

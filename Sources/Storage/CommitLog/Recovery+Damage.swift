@@ -46,7 +46,7 @@ extension Recovery {
         if let durable = start.durableOffset, expected < durable {
             throw LogError.corrupted(
                 path: segment.path, offset: expected, position: position,
-                detail: "\(detail); everything below offset \(durable) was on the disk")
+                detail: "\(detail); the log was durable up to offset \(durable)")
         }
         let sound = try segment.soundBatches(disk, behind: position, expected: expected).map(\.position)
         var dropped = sound.count
@@ -59,12 +59,12 @@ extension Recovery {
             else {
                 throw LogError.corrupted(
                     path: segment.path, offset: expected, position: position,
-                    detail: "\(detail); \(dropped) sound batch(es) follow")
+                    detail: "\(detail); \(dropped) valid batch(es) follow")
             }
             report.droppedBatches += dropped
             report.warnings.append(
-                "pages behind offset \(expected) never reached the disk; \(dropped) batch(es) behind them, "
-                    + "which no one was promised, are cut too")
+                "pages after offset \(expected) never reached the disk; also truncated \(dropped) later batch(es) "
+                    + "that were not yet durable")
         }
         report.truncatedBytes += segment.size - position
         try cut(segment, at: position)
@@ -87,7 +87,7 @@ extension Recovery {
         report.droppedBatches += dropped
         if let reason, dropped > 0 {
             report.warnings.append(
-                "\(reason); \(dropped) batch(es) behind them, which no one was promised, are cut")
+                "\(reason); truncated \(dropped) later batch(es) that were not yet durable")
         }
         log.segments.removeSubrange(index...)
         mustSync.append(.directory(log.directory))

@@ -58,7 +58,7 @@ extension Recovery {
                         throw LogError.corrupted(
                             path: segment.path, offset: end, position: 0,
                             detail: "offsets \(end) to \(segment.baseOffset) are missing; "
-                                + "everything below offset \(durable) was on the disk")
+                                + "the log was durable up to offset \(durable)")
                     }
                     // The end of the one before never reached the disk, so nothing behind it was promised.
                     try dropSegments(
@@ -74,7 +74,7 @@ extension Recovery {
         log.syncedOffset = min(point, end)
         log.recoveryPoint = min(point, end)
         if let point = start.recoveryPoint, end < point {
-            report.warnings.append("the log ends at \(end), though offsets up to \(point) were once synced")
+            report.warnings.append("the log ends at offset \(end), but was fsynced up to \(point)")
         }
         finishActive()
         if !areEpochsKnown, point > log.segments[0].baseOffset {
@@ -119,7 +119,7 @@ extension Recovery {
         if end > next {
             throw LogError.corrupted(
                 path: segment.path, offset: next, position: segment.size,
-                detail: "it reaches offset \(end), into the next segment, which begins at \(next)")
+                detail: "the segment ends at offset \(end) and overlaps the next segment, which starts at \(next)")
         }
         if end < next, check?.explainsGap(after: segment, next: next) == false { try checkEnd(end, of: segment) }
         if end < next, !log.config.cleanupCompact {
@@ -183,12 +183,12 @@ extension Recovery {
             var found = try scanner.checkedHeader(at: position)
             if case .batch(let header) = found {
                 if header.baseOffset < end.value || !segment.canHold(header.lastOffset) {
-                    found = .damaged("offset \(header.baseOffset) follows \(end)")
+                    found = .damaged("unexpected base offset \(header.baseOffset) after offset \(end)")
                 } else if let next, header.nextOffset > next.value {
                     throw LogError.corrupted(
                         path: segment.path, offset: Offset(header.baseOffset), position: position,
                         detail:
-                            "offset \(header.lastOffset) reaches into the next segment, which begins at \(next)"
+                            "offset \(header.lastOffset) overlaps the next segment, which starts at \(next)"
                     )
                 }
             }
@@ -258,7 +258,7 @@ extension Recovery {
                 if expectedLast != nil { return nil }
                 throw LogError.corrupted(
                     path: segment.path, offset: end, position: position,
-                    detail: "\(detail); everything below offset \(point) was synced")
+                    detail: "\(detail); the log was fsynced up to offset \(point)")
             case .batch(let header):
                 if let expected = expectedLast, expected != header.lastOffset { return nil }
                 // The time index covers every indexed batch, unless it was shortened.

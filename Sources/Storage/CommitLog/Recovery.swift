@@ -117,7 +117,7 @@ struct Recovery {
             log.dirt.isDirectoryDirty = true
             if let point = start.recoveryPoint, point > log.startOffset {
                 report.warnings.append(
-                    "there are no segments, though offsets up to \(point) were once synced")
+                    "there are no segments, but the log was fsynced up to offset \(point)")
             }
         }
     }
@@ -149,7 +149,7 @@ struct Recovery {
         guard inventory.hasEpochs else { return }
         let path = log.directory + "/" + LogPaths.epochs
         guard let bytes = try disk.readWhole(path), let epochs = LeaderEpochs.decode(bytes) else {
-            return report.warnings.append("\(path) is damaged; it is made anew from the batches")
+            return report.warnings.append("\(path) is corrupt; rebuilding it from the batches")
         }
         log.epochs = epochs
         log.dirt.epochs.allDurable()
@@ -210,7 +210,7 @@ struct Recovery {
         if log.snapshots.count < before { mustSync.append(.directory(log.directory)) }
         report.ignoredSnapshots += ignored
         report.bytesScanned += bytes
-        if ignored > 0 { report.warnings.append("\(ignored) damaged producer snapshot(s) removed") }
+        if ignored > 0 { report.warnings.append("removed \(ignored) corrupt producer snapshot(s)") }
     }
 
     /// The log begins where the checkpoint says, or where the files begin.
@@ -219,7 +219,7 @@ struct Recovery {
         if log.startOffset < first { log.startOffset = first }
         if log.startOffset > log.endOffset {
             report.warnings.append(
-                "the log ends at \(log.endOffset), before its start \(log.startOffset): it begins anew there")
+                "the log ends at offset \(log.endOffset), before its start offset \(log.startOffset); reset it to an empty log at the start offset")
             try log.truncateFully(startAt: log.startOffset, now: now)
         }
         log.startMoved()

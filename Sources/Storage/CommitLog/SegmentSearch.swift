@@ -92,7 +92,7 @@ struct SegmentSearch: ~Copyable {
                 guard try isIndexed ? true : follows(header, at: position, expected) else {
                     return .damaged(
                         position: position,
-                        detail: "it says that it has the offsets \(header.baseOffset) to \(header.lastOffset)"
+                        detail: "the batch has the unexpected offsets \(header.baseOffset) to \(header.lastOffset)"
                     )
                 }
                 if header.lastOffset >= offset.value {

@@ -266,7 +266,7 @@ package struct TimeLookUp: Sendable {
     }
 
     private mutating func search(_ segment: SegmentView, from start: Int64) throws(LogError) -> Step {
-        guard let target else { invariantFailed("a search without a time") }
+        guard let target else { invariantFailed("timestamp lookup without a target") }
         var position = start
         let met = try reading(segment) { () throws(DiskError) in
             try walk(segment, &position, to: target)
@@ -300,7 +300,7 @@ package struct TimeLookUp: Sendable {
                         return .stepEnd
                     }
                     guard let batch = try scanner.bytes(at: position, count: header.sizeInBytes) else {
-                        return .damage("the file is shorter than its size says")
+                        return .damage("unexpected end of file")
                     }
                     do throws(RecordError) {
                         if let found = try record(atOrAfter: target, in: batch, header) {

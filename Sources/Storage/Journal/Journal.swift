@@ -189,7 +189,7 @@ package final class Journal: Sendable {
                 return (state.durable, 0)
             case .entries(let number):
                 guard let index = state.underWay.firstIndex(where: { $0.number == number }) else {
-                    invariantFailed("write \(number) of the journal has ended twice")
+                    invariantFailed("journal write \(number) completed twice")
                 }
                 state.underWay[index].isDone = true
                 var waiting: UInt64 = 0

@@ -27,7 +27,7 @@ final class JournalBuffer: @unchecked Sendable {
             memory.baseAddress!.advanced(by: count).copyMemory(from: piece.baseAddress!, byteCount: piece.count)
             count += piece.count
         }
-        invariant(count == end, "an entry of \(entry.byteCount) bytes has pieces of \(count - end + entry.byteCount)")
+        invariant(count == end, "journal entry size mismatch: expected \(entry.byteCount) bytes, copied \(count - end + entry.byteCount)")
     }
 
     private func makeRoom(for more: Int) {

@@ -53,7 +53,7 @@ package struct JournalReader {
         var at = JournalFormat.writeHeaderBytes
         var number = header.entriesBefore
         while at < bytes.count {
-            guard let entry = JournalFormat.entry(in: bytes, at: &at) else { invariantFailed("a sound write has an unsound entry") }
+            guard let entry = JournalFormat.entry(in: bytes, at: &at) else { invariantFailed("a journal write with a valid checksum has a malformed entry") }
             try body(entry, number, UnsafeRawBufferPointer(rebasing: bytes[at..<at + entry.byteCount]))
             at += entry.byteCount
             number += 1

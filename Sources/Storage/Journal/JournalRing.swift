@@ -24,7 +24,7 @@ struct JournalRing {
     }
 
     mutating func take(_ byteCount: Int) -> Int64 {
-        guard let position = place(for: byteCount) else { invariantFailed("the journal has no room for \(byteCount) bytes") }
+        guard let position = place(for: byteCount) else { invariantFailed("the journal has no space for \(byteCount) bytes") }
         if position < next { lapEnd = next }
         next = position + Int64(byteCount)
         return position

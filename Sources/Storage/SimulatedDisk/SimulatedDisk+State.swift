@@ -14,7 +14,7 @@ extension SimulatedDisk.State {
 
     func inode(_ file: FileID, _ operation: String) throws(DiskError) -> Int {
         guard let open = open[file.value] else {
-            throw DiskError(.notFound, operation, "#\(file.value)", detail: "the file's id is forgotten")
+            throw DiskError(.notFound, operation, "#\(file.value)", detail: "unknown file id")
         }
         return open.inode
     }

@@ -111,7 +111,7 @@ struct BatchSizeTests {
         let changes = (0..<40).map { ("k\($0)", Int8(0), String(repeating: "1", count: 32_000) as String?) }
         let result = try harness.alter(2, "t", changes)
         #expect(result.errorCode == ErrorCode.policyViolation.rawValue)
-        #expect(result.errorMessage?.contains("cut it into several") ?? false)
+        #expect(result.errorMessage?.contains("Split it into smaller requests") ?? false)
         #expect(harness.quorum.member.requests.commandBytes == 0)
     }
 }

@@ -151,7 +151,7 @@ struct PeerFrameTests {
         #expect(hello.commonVersion == PeerFrame.versions.upperBound)
         bytes[1] ^= 1
         let error = #expect(throws: FieldError.self) { try PeerFrame(decoding: bytes) }
-        #expect(error?.description.contains("hello") == true)
+        #expect(error?.description.contains("handshake") == true)
     }
 
     @Test func `a description of the quorum comes through as it was`() throws {

@@ -210,7 +210,7 @@ struct QuorumStorageTests {
         let path = "__cluster_metadata-0/00000000000000000000.log"
         let bytes = disk.bytes(of: path)
         let error = #expect(throws: StartError.self) { try open() }
-        #expect(error?.description.contains("later version") ?? false)
+        #expect(error?.description.contains("newer release") ?? false)
         #expect(disk.bytes(of: path) == bytes)
         #expect(try HardStateFile.decode(disk.bytes(of: HardStateFile.path) ?? HardStateFile.encode(HardState())).state.owes == nil)
     }
@@ -273,7 +273,7 @@ struct QuorumStorageTests {
         let end = log.endOffset
         disk.corrupt(SnapshotFile.path(.start), at: 20)
         let lone = #expect(throws: StartError.self) { try open(repairs: false) }
-        #expect(lone?.description.contains("damaged") ?? false)
+        #expect(lone?.description.contains("corrupt") ?? false)
         for _ in 0..<2 {
             let found = try open()
             #expect(found.state == nil)

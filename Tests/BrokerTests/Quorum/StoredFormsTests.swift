@@ -90,7 +90,7 @@ struct StoredFormsTests {
         var bytes = SnapshotFile.Header(id: .start, timestamp: 0, voters: .none).encode()
         bytes[1] = 1
         let error = #expect(throws: FieldError.self) { try SnapshotFile.Header(decoding: bytes) }
-        #expect(error?.description.contains("version 1, and not 2") == true)
+        #expect(error?.description.contains("version 1; expected 2") == true)
     }
 
     private static func damaged(_ bytes: [UInt8], _ chance: inout SeededGenerator) -> [UInt8] {

@@ -22,7 +22,7 @@ struct StrangerTests {
         }
         #expect(harness.quorum.member.term == term)
         #expect(harness.quorum.member.isLeader)
-        let lines = harness.lines.filter { $0.message.hasPrefix("Ignored a broker") }
+        let lines = harness.lines.filter { $0.message.hasPrefix("Ignored a Raft message") }
         #expect(lines.count == 2)  // A term that cannot be, and a stranger.
         try harness.createTopic("still.there")
         #expect(try harness.metadata(["still.there"]).topics.first?.errorCode == 0)

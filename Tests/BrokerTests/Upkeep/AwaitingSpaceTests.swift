@@ -112,9 +112,9 @@ struct AwaitingSpaceTests {
         harness.disks[0].limitSpace(to: 0)
         try harness.restart()
         harness.advance(milliseconds: 3000)
-        #expect(harness.hasLine("There is no space for the quorum's state"))
+        #expect(harness.hasLine("Cannot write quorum-state"))
         #expect(harness.quorum.member.failureReason == nil)
-        #expect(harness.lines.count { $0.message.contains("the quorum's state") } < 5)
+        #expect(harness.lines.count { $0.message.contains("Cannot write quorum-state") } < 5)
         harness.disks[0].limitSpace(to: nil)
         for _ in 0..<3 { harness.advance(milliseconds: 1000) }
         #expect(try harness.endOffset("orders") == 3)

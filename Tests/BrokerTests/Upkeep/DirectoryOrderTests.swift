@@ -115,7 +115,7 @@ struct DirectoryOrderTests {
         #expect(work.outcomes.count == made, "no directory is changed once the broker has stopped")
         harness.holdsWork = false
         try harness.restart()
-        #expect(harness.lines.count { $0.message.contains("it begins empty") } == 2 - made)
+        #expect(harness.lines.count { $0.message.contains("the replica starts empty") } == 2 - made)
         for partition in 0..<2 { #expect(try harness.produce(1, to: "orders", partition: Int32(partition)).errorCode == 0) }
     }
 

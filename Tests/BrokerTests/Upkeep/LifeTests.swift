@@ -71,13 +71,13 @@ import Vocabulary
         harness.advance(milliseconds: 10_000)  // The high watermark is checkpointed.
         #expect(try harness.produce(3, to: "orders").errorCode == 0)
         try harness.restart()
-        #expect(!harness.hasLine("before what had been committed"))
+        #expect(!harness.hasLine("ends before its high watermark"))
         harness.advance(milliseconds: 10_000)
         let path = "orders-0/00000000000000000000.log"
         let bytes = try #require(harness.disks[0].bytes(of: path))
         harness.disks[0].corrupt(path, at: bytes.count - 3)
         try harness.restart()
-        #expect(harness.hasLine("before what had been committed"))
+        #expect(harness.hasLine("ends before its high watermark"))
     }
 
     @Test func `what was answered survives a loss of power`() throws {
@@ -243,7 +243,7 @@ import Vocabulary
         try harness.disks[0].removeDirectory("orders-0")
         try harness.restart()
         #expect(try harness.endOffset("orders") == 0)
-        #expect(harness.lines.count { $0.message.contains("directory was not there") } == 1)
+        #expect(harness.lines.count { $0.message.contains("directory is missing") } == 1)
     }
 
     /// So a directory that has vanished is told from one that was never made, however short the log's life was.

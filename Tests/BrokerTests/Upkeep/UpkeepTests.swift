@@ -164,7 +164,7 @@ import Vocabulary
         #expect(try partition.withLog { log, _ in log.startOffset } >= 3)
         let names = try harness.disks[0].list("orders-0").map(\.name)
         #expect(!names.contains { $0.hasSuffix(".deleted") })
-        #expect(harness.hasLine("Retention took segments away."))
+        #expect(harness.hasLine("Retention deleted log segments."))
     }
 
     @Test func `checkpoints are written, so that recovery scans little`() throws {

@@ -102,7 +102,7 @@ extension DataLoop {
         load.machine.wake()
         shard.machine = load.machine
         if load.recordCount > 0 {
-            let what = shard.key.kind == .groups ? "Groups are coordinated here." : "Transactions are coordinated here."
+            let what = shard.key.kind == .groups ? "Loaded a group coordinator partition." : "Loaded a transaction coordinator partition."
             log(.info, what, fields + [("records", String(load.recordCount))])
         }
         settle(shard)
@@ -169,7 +169,7 @@ extension DataLoop {
         var end = shard.end
         for index in batches.indices {
             let isWritten = batches[index].withUnsafeMutableBytes { bytes in
-                guard let header = try? BatchHeader(bytes.bytes, at: 0) else { invariantFailed("a batch of our own has no header") }
+                guard let header = try? BatchHeader(bytes.bytes, at: 0) else { invariantFailed("a locally built batch has no valid header") }
                 var items = [AppendItem(bytes: bytes, header: header, transaction: .known)]
                 let appended = shard.partition.append(&items, in: shard.epoch, awaits: true, loop: id, now: now.timestamp)
                 if let failure = appended.failure {

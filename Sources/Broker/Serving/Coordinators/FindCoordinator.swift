@@ -34,7 +34,7 @@ extension ClusterView {
         (answer.nodeId, answer.port, answer.errorMessage) = (-1, -1, nil)
         guard let kind = Self.kind(type) else {
             answer.errorCode = ErrorCode.invalidRequest.rawValue
-            answer.errorMessage = "There are no coordinators of type \(type)."
+            answer.errorMessage = "Unsupported coordinator type \(type)."
             return answer
         }
         answer.errorCode = ErrorCode.coordinatorNotAvailable.rawValue

@@ -71,7 +71,7 @@ extension DataLoop {
         let request = try FetchRequestFrame(frame, &at, version: context.version)
         guard request.partitions.count <= Self.fetchPartitionsMax else {
             return refuse(
-                context.connection, "Closed a connection that fetches from too many partitions at once.",
+                context.connection, "Closed a connection whose Fetch request has too many partitions.",
                 [("partitions", String(request.partitions.count))])
         }
         let follower = request.replicaID >= 0 ? BrokerID(request.replicaID) : nil

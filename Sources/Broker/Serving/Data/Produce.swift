@@ -60,7 +60,7 @@ extension DataLoop {
             // The batches lie in the work's memory.
             flushProduce()
         } catch {
-            invariantFailed("a request was well-formed before it was looked at, and is not any more: \(error)")
+            invariantFailed("a Produce request failed to parse after validation: \(error)")
         }
         connection.endAlone()
         markDirty(connection)
@@ -158,7 +158,7 @@ extension DataLoop {
             return forwardOrFail(records, topic, pending, result, refusal.code, refusal.message)
         }
         guard let records, !records.isEmpty else {
-            return fail(pending, result, .invalidRecord, "a Produce request has exactly one record batch per partition")
+            return fail(pending, result, .invalidRecord, "a Produce request must have exactly one record batch per partition")
         }
         let batch = UnsafeMutableRawBufferPointer(rebasing: frame[records])
         let verdict: ProduceVerdict
@@ -218,7 +218,7 @@ extension DataLoop {
         _ pending: PendingProduce, _ result: Int
     ) {
         if header.isTransactional, pending.transactionalID == nil {
-            return fail(pending, result, .transactionalIdAuthorizationFailed, "A transaction's records need its transactional id in the request")
+            return fail(pending, result, .transactionalIdAuthorizationFailed, "A Produce request with transactional records must have a transactional id")
         }
         if header.producerID >= 0 { pending.isIdempotent = true }
         let isVerified = header.isTransactional && pending.version < 12 && !verifiesTransactions

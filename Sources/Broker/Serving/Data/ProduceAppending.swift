@@ -71,7 +71,7 @@ extension DataLoop {
         case .refused(let code, let message):
             return item.isBehindRefused ? pending.fail(result, code, message) : fail(pending, result, code, message)
         case .unverified(let since): return verify(item, pending, result, partition, since: since)
-        case .pending: invariantFailed("\(partition.id): an append left an item without outcome")
+        case .pending: invariantFailed("\(partition.id): a batch has no append result")
         }
         pending.results[result].startOffset = appended.startOffset
         if pending.acks == -1, required > appended.highWatermark {
@@ -101,7 +101,7 @@ extension DataLoop {
         pending.connection.skipReply(pending.sequence)
         guard let failed = pending.results.first(where: { $0.error != .none }) else { return }
         refuse(
-            pending.connection, "Closed a connection whose acks=0 batch was refused.",
+            pending.connection, "Closed a connection whose acks=0 batch was rejected.",
             [("error", failed.error.name), ("reason", failed.message ?? "")])
     }
 
@@ -113,7 +113,7 @@ extension DataLoop {
         case .partition(let owner, let begun): (partition, sync) = (owner, begun)
         case .journal(let disk, let ticket): return journalWritten(disk, ticket, outcome.error)
         case .journalGrowth(let disk, let write): return journalGrew(disk, by: write, outcome.error)
-        case .metadataLog, .snapshot: invariantFailed("the quorum's sync came to data loop \(id.index)")
+        case .metadataLog, .snapshot: invariantFailed("a quorum fsync was misrouted to data loop \(id.index)")
         }
         if let error = outcome.error { return diskFailed(partition.disk, error) }
         let synced = partition.syncCompleted(sync, loop: id)
@@ -128,7 +128,7 @@ extension DataLoop {
         for (place, wait) in acks.removeAll(for: partition, while: { $0.required <= committed.highWatermark || $0.cuts != committed.cuts }) {
             wait.pending.results[wait.result].required = nil
             // Another led meanwhile, and has other records there.
-            if wait.cuts != committed.cuts { fail(wait.pending, wait.result, .notLeaderOrFollower, "\(partition.id) was led elsewhere meanwhile") }
+            if wait.cuts != committed.cuts { fail(wait.pending, wait.result, .notLeaderOrFollower, "the leader of \(partition.id) has changed") }
             end(wait, at: place)
         }
     }

@@ -54,7 +54,7 @@ extension DataLoop {
         let parts = response.responses.flatMap(\.partitionResponses)
         for (index, result) in results.enumerated() {
             guard index < parts.count, parts[index].index == pending.results[result].index else {
-                fail(pending, result, .requestTimedOut, "the partition's leader did not say what became of it")
+                fail(pending, result, .requestTimedOut, "the leader's response to the forwarded request omits this partition")
                 continue
             }
             let part = parts[index]
@@ -81,7 +81,7 @@ extension DataLoop {
                 fail(pending, result, .notLeaderOrFollower, "the partition's leader cannot be reached: \(why)")
             // To say that this broker does not lead would say that nothing was written.
             case .unanswered(let why):
-                fail(pending, result, .requestTimedOut, "the partition's leader has not answered: \(why)")
+                fail(pending, result, .requestTimedOut, "the partition's leader did not respond: \(why)")
             }
         }
         leaderIsDone(pending, byteCount)

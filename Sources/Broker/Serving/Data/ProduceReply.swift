@@ -91,7 +91,7 @@ extension DataLoop {
         }
         if acks == 0 {
             countErrors(of: pending)
-            return refuse(context.connection, "Closed a connection that produced in an old format.")
+            return refuse(context.connection, "Closed a connection that sent an unsupported Produce version with acks=0.")
         }
         replyProduce(pending)
     }

@@ -40,7 +40,7 @@ final class ProduceWork: Work, @unchecked Sendable {
         next += 1
         guard rebuiltBytes < Self.rebuiltBytesMax else {
             verdicts[result] = .refused(
-                .messageTooLarge, message: "The request's batches take more than \(Self.rebuiltBytesMax) bytes", badRecords: [])
+                .messageTooLarge, message: "The request's batches exceed \(Self.rebuiltBytesMax) bytes after recompression. Send smaller requests", badRecords: [])
             return next < batches.count
         }
         let batch = UnsafeMutableRawBufferPointer(rebasing: frame[range])

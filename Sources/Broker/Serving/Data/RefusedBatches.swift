@@ -154,11 +154,11 @@ extension DataLoop {
     func maySendOn(_ batch: ForwardedBatch, _ pending: PendingProduce) -> Bool {
         guard let sent = pending.sent(batch.result) else { return true }
         if let partition = batch.topic.partition(sent.place.partition), isStillHere(sent, partition) {
-            fail(pending, batch.result, .notLeaderOrFollower, "\(partition.id) was led here until now")
+            fail(pending, batch.result, .notLeaderOrFollower, "the leader of \(partition.id) has changed")
             return false
         }
         if refused.isBehind(sent, goingTo: batch.leader, now: now.instant) {
-            pending.fail(batch.result, .notEnoughReplicas, "a batch of this producer that comes before it was refused")
+            pending.fail(batch.result, .notEnoughReplicas, "an earlier batch from this producer was rejected; retry the batches in order")
             return false
         }
         refused.sent(sent, to: batch.leader, now: now.instant)

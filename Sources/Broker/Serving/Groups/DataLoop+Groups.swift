@@ -33,7 +33,7 @@ extension DataLoop {
         case let message as DeleteGroupsRequest: delete(message, request)
         case let message as OffsetFetchRequest: fetchOffsets(message, request)
         default:
-            guard let group = GroupErrors.group(of: request.message) else { invariantFailed("\(type(of: request.message)) is not about groups") }
+            guard let group = GroupErrors.group(of: request.message) else { invariantFailed("\(type(of: request.message)) is not a group request") }
             if group.isEmpty, !(request.message is OffsetCommitRequest) { return refuse(request, .invalidGroupId) }
             if request.message is ConsumerGroupHeartbeatRequest, topology.image.features[FeatureRange.groupVersion] ?? 0 < 1 {
                 return refuse(request, .unsupportedVersion)
@@ -72,7 +72,7 @@ extension DataLoop {
         case let message as OffsetCommitRequest: answer = machine.commit(message, version: version)
         case let message as TxnOffsetCommitRequest: return commit(message, request, shard, machine)
         case let message as OffsetDeleteRequest: answer = machine.deleteOffsets(message)
-        default: invariantFailed("\(type(of: request.message)) is not about one group")
+        default: invariantFailed("\(type(of: request.message)) is not a single-group request")
         }
         settle(shard)
         if let answer { hold(request, answer, [(shard, GroupErrors.group(of: request.message))]) }
@@ -92,7 +92,7 @@ extension DataLoop {
             lookUpPatterns()
         }
         if machine.takeOffsetsRefused(), let count = groups.offsetsRefused.occurred(at: now.instant) {
-            log(.warning, "Offsets of new groups are refused: those that are kept take as much memory as they may.", [
+            log(.warning, "Memory limit for committed offsets reached; rejecting commits from new groups.", [
                 ("requests", String(count)), ("bytes", String(offsetMemory.bytes)), ("setting", "offsets.memory.max.bytes"),
             ])
         }
@@ -102,7 +102,7 @@ extension DataLoop {
             ])
         }
         for rebalance in machine.takeNews() {
-            log(.info, "A group is rebalanced.", [("group", rebalance.group), ("epoch", String(rebalance.epoch)), ("cause", rebalance.cause)])
+            log(.info, "Rebalancing a group.", [("group", rebalance.group), ("epoch", String(rebalance.epoch)), ("cause", rebalance.cause)])
         }
     }
 }

@@ -94,7 +94,7 @@ enum GroupErrors {
             var answer = ListGroupsResponse()
             answer.errorCode = code
             return answer
-        default: invariantFailed("\(type(of: message)) is not about groups")
+        default: invariantFailed("\(type(of: message)) is not a group request")
         }
     }
 

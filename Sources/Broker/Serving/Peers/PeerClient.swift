@@ -284,10 +284,10 @@ struct PeerClient<Question> {
             case .question(let name, let number):
                 guard let lane = lanes[name], let asked = lane.asked[number] else { continue }
                 if asked.isSent {
-                    giveUp(lane, "no answer in time", now: now)
+                    giveUp(lane, "the request timed out", now: now)
                 } else {
                     lane.queue.removeAll { $0.number == number }
-                    fail(number, of: lane, .unsent("no connection in time"))
+                    fail(number, of: lane, .unsent("timed out waiting for a connection"))
                 }
             }
         }
@@ -297,7 +297,7 @@ struct PeerClient<Question> {
         switch lane.state {
         case .idle, .dialing: break
         case .pausing: connect(lane, now: now)
-        case .connected: if lane.link?.state != .ready { giveUp(lane, "no greeting in time", now: now) }
+        case .connected: if lane.link?.state != .ready { giveUp(lane, "the handshake timed out", now: now) }
         }
     }
 }

@@ -61,7 +61,7 @@ package struct PeerRoutes {
 
     /// What is wrong, and what to do about it.
     package static func advice(_ brokers: String) -> String {
-        "requests cannot be passed on to \(brokers): brokers need a listener whose advertised address differs between them"
+        "cannot forward requests to \(brokers): give each broker a listener with a unique advertised address"
             + " (inter.broker.listener.name)"
     }
 }

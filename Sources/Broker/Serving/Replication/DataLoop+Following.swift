@@ -105,7 +105,7 @@ extension DataLoop {
             if head.error == .none { followings.stalls.clear(.leader(session.leader)) } else { noteStall(of: session, head.error.name) }
             guard session.answered(number, head.error, sessionID: head.sessionID) else { return }
         } catch {
-            log(.error, "A leader's answer makes no sense.", [("leader", "\(session.leader)"), ("reason", "\(error)")])
+            log(.error, "Received a malformed Fetch response from the leader.", [("leader", "\(session.leader)"), ("reason", "\(error)")])
             return leaderFailed(session, number, "\(error)")
         }
         for part in parts {
@@ -206,7 +206,7 @@ extension DataLoop {
         session.hold(copy.partition.key)
         noteStall(of: copy.partition, session, why)
         log(
-            .debug, "A copy of a partition pauses.",
+            .debug, "Paused replication of a partition.",
             [("topic", copy.partition.id.topic), ("partition", String(copy.partition.id.partition)), ("reason", why)])
         let isFull = copy.partition.disk.standing == .full || copy.partition.disk.available < broker.config.diskMinFreeBytes
         let pauseMs = isFull ? Self.fullPauseMs : Self.copyPauseMs
@@ -287,7 +287,7 @@ extension DataLoop {
         case .success(nil), nil: break
         case .failure(let failure):
             log(
-                .error, "A log could not be brought in line with its leader's.",
+                .error, "Failed to truncate or reset a log to match the leader.",
                 [("topic", partition.id.topic), ("partition", String(partition.id.partition)), ("reason", failure.message)])
             if let error = failure.diskError { diskFailed(partition.disk, error) }
         }

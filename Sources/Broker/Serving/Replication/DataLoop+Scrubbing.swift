@@ -16,13 +16,13 @@ extension DataLoop {
     }
 
     private func findReplacement(_ scrub: LogScrub) {
-        guard let partition = scrub.partition, let damage = scrub.damage else { invariantFailed("nothing is damaged") }
+        guard let partition = scrub.partition, let damage = scrub.damage else { invariantFailed("repair started without a corrupt batch") }
         let fields = [("topic", partition.id.topic), ("partition", String(partition.id.partition)), ("offset", String(damage.offset.value))]
-        if scrub.asked.isEmpty { log(.warning, "A batch is damaged; another replica is asked for it.", fields) }
+        if scrub.asked.isEmpty { log(.warning, "Found a corrupt batch; fetching it from another replica.", fields) }
         let replicas = topology.image.partitions[partition.key]?.isr ?? []
         let next = replicas.first { $0 != broker.config.nodeID && !scrub.asked.contains($0) && topology.image.brokers[$0]?.isFenced == false }
         guard let next else {
-            log(.error, "A batch is damaged, and no other replica has it: it cannot be read.", fields)
+            log(.error, "Cannot repair a corrupt batch: no other in-sync replica supplied a valid copy.", fields)
             scrub.giveUp()
             return goOn(scrub)
         }

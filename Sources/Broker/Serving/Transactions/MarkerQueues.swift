@@ -108,7 +108,7 @@ extension DataLoop {
             case .transactionCoordinatorFenced: break
             case .invalidProducerEpoch:
                 log(
-                    .warning, "A partition has records of a later epoch than its transaction's marker.",
+                    .warning, "A partition rejected a transaction marker because it has a newer producer epoch.",
                     [
                         ("topic", part.partition.topic), ("partition", String(part.partition.partition)),
                         ("producer.id", String(part.delivery.ending.producerID)),

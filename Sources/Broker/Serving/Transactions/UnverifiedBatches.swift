@@ -154,7 +154,7 @@ extension DataLoop {
         let passing = ErrorCode.notEnoughReplicas
         let told = TransactionErrors.told(error, passing: passing)
         for batch in run.batches {
-            fail(batch.pending, batch.result, told, "The coordinator does not have \(run.partition.id) in the transaction: \(error.name)")
+            fail(batch.pending, batch.result, told, "The coordinator could not verify that \(run.partition.id) is part of the transaction: \(error.name)")
         }
     }
 }

@@ -127,7 +127,7 @@ extension DataLoop {
             let place = UnsafeMutableRawBufferPointer(rebasing: bytes[at..<at + batch.count])
             place.copyBytes(from: batch)
             at += batch.count
-            guard let header = try? BatchHeader(place.bytes, at: 0) else { invariantFailed("a marker of our own has no header") }
+            guard let header = try? BatchHeader(place.bytes, at: 0) else { invariantFailed("a locally built transaction marker has no valid header") }
             items.append(
                 AppendItem(bytes: place, header: header, transaction: .marker(marker.record, hasOwnEpoch: marker.asked.transactionVersion >= 2)))
         }
@@ -153,7 +153,7 @@ extension DataLoop {
             case .refused(let error, _):
                 writing.fail(marker.place, error)
                 continue
-            case .unverified, .pending: invariantFailed("\(partition.id): a marker was left without outcome")
+            case .unverified, .pending: invariantFailed("\(partition.id): a transaction marker has no append result")
             }
             if required <= appended.highWatermark { continue }
             let wait = MarkerWait(writing: writing, at: marker.place, index: writing.waits.count, required: required, cuts: appended.cuts)

@@ -96,7 +96,7 @@ extension ControlLoop {
         let kept = configs.compactMap { ConfigCatalogue.broker[$0] }.filter { $0.effect != .now }.map(\.name)
         if kept.isEmpty { return }
         log(
-            .warning, "Configurations were set that are kept, and have no effect while the broker runs.",
+            .warning, "Stored configuration changes that have no effect on the running broker.",
             [("configs", Set(kept).sorted().joined(separator: ","))])
     }
 }

@@ -51,7 +51,7 @@ extension ControlLoop {
             case .done(.producerIDsAllocated(let first, let count)):
                 (producerIDs.next, producerIDs.end) = (first, first + Int64(count))
                 answerProducers()
-            case .done(let reply): invariantFailed("producer ids were answered by \(reply)")
+            case .done(let reply): invariantFailed("unexpected response to a producer id allocation: \(reply)")
             // Whatever it is, it passes, and this is what all clients take for that: others are fatal to some.
             case .refused, .timedOut: refuseProducers(.coordinatorLoadInProgress)
             }
