@@ -36,7 +36,7 @@ struct QuorumSettingsTests {
     @Test func `who wants access lists is not served without them`() {
         let found = problems("listeners=PLAINTEXT://127.0.0.1:9092\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
         #expect(found.count == 1)
-        #expect(found.first?.contains("may do anything") ?? false)
+        #expect(found.first?.contains("every client would have full access") ?? false)
     }
 
     @Test func `one of three voters knows its own listener and the others' places`() throws {
@@ -94,7 +94,7 @@ struct QuorumSettingsTests {
         #expect(!settings.broker.quorum.isAlone)
         #expect(
             problems("process.roles=broker").first?.hasPrefix(
-                "f:1: process.roles: a broker that does not vote")
+                "f:1: process.roles: a broker without the controller role")
                 == true)
     }
 
@@ -115,10 +115,10 @@ struct QuorumSettingsTests {
         ("controller.quorum.voters=x@h:1", "f:1: controller.quorum.voters: 'x@h:1' is not id@host:port"),
         ("controller.quorum.voters=-1@h:1", "f:1: controller.quorum.voters: '-1@h:1' is not id@host:port"),
         ("controller.quorum.voters=2@h:0", "f:1: controller.quorum.voters: '2@h:0' is not id@host:port"),
-        ("controller.quorum.voters=2@h:1,2@i:1", "f:1: controller.quorum.voters: names 2 twice"),
+        ("controller.quorum.voters=2@h:1,2@i:1", "f:1: controller.quorum.voters: voter 2 is listed twice"),
         (
             "controller.quorum.voters=1@h:1,2@h:2",
-            "f:1: controller.quorum.voters: names this broker, 1, beside others"
+            "f:1: controller.quorum.voters: this broker (1) is one of several voters"
         ),
         (
             "controller.quorum.bootstrap.servers=h",
@@ -126,11 +126,11 @@ struct QuorumSettingsTests {
         ),
         (
             "controller.quorum.bootstrap.servers=:1",
-            "f:1: controller.quorum.bootstrap.servers: ':1' lacks a host"
+            "f:1: controller.quorum.bootstrap.servers: ':1' needs a host"
         ),
-        ("process.roles=controller", "f:1: process.roles: a controller that is no broker is not built"),
+        ("process.roles=controller", "f:1: process.roles: controller-only nodes are not supported"),
         ("process.roles=brocker", "f:1: Invalid value brocker for configuration process.roles"),
-        ("broker.heartbeat.interval.ms=9000", "f:1: broker.heartbeat.interval.ms: 9000 ms is not below"),
+        ("broker.heartbeat.interval.ms=9000", "f:1: broker.heartbeat.interval.ms: 9000 ms must be less than"),
         (
             "controller.quorum.election.timeout.ms=1",
             "f:1: Invalid value 1 for configuration controller.quorum.election"
@@ -141,11 +141,11 @@ struct QuorumSettingsTests {
         ),
         (
             "listeners=CONTROLLER://h:1\ncontroller.listener.names=CONTROLLER",
-            "f:1: listeners: names no listener for clients"
+            "f:1: listeners: no client listener is set"
         ),
         (
             "listeners=PLAINTEXT://h:1,ZOOKEEPER://h:2\ncontroller.listener.names=zookeeper",
-            "f:2: controller.listener.names: ZOOKEEPER is what zookeeper.listeners is called"
+            "f:2: controller.listener.names: ZOOKEEPER is reserved for zookeeper.listeners"
         ),
         (
             "controller.listener.names=CONTROLLER\nadvertised.listeners=CONTROLLER://h:1,PLAINTEXT://h:2",
@@ -153,17 +153,17 @@ struct QuorumSettingsTests {
         ),
         (
             "listeners=PLAINTEXT://h:1,CONTROLLER://0.0.0.0:2\ncontroller.listener.names=CONTROLLER",
-            "default: advertised.listeners: replicas cannot connect to 0.0.0.0"
+            "default: advertised.listeners: quorum members cannot connect to 0.0.0.0"
         ),
         (
             "zookeeper.listeners=2181",
             "f:1: zookeeper.listeners: '2181' is not host:port, like 127.0.0.1:2181"
         ),
         ("zookeeper.tickTime=0", "f:1: Invalid value 0 for configuration zookeeper.tickTime"),
-        ("zookeeper.maxSessionTimeout=3000", "default: zookeeper.minSessionTimeout: 4000 ms is above"),
+        ("zookeeper.maxSessionTimeout=3000", "default: zookeeper.minSessionTimeout: 4000 ms must not exceed"),
         (
             "zookeeper.4lw.commands.whitelist=srvr, rouk",
-            "f:1: zookeeper.4lw.commands.whitelist: 'rouk' is no four-letter"
+            "f:1: zookeeper.4lw.commands.whitelist: 'rouk' is not a known four-letter"
         ),
         ("zookeeper.skipACL=maybe", "f:1: Invalid value maybe for configuration zookeeper.skipACL"),
         ("zookeeper.jute.maxbuffer=0", "f:1: Invalid value 0 for configuration zookeeper.jute.maxbuffer"),
@@ -187,7 +187,7 @@ struct QuorumSettingsTests {
             let found = problems("\(name)=\(bad)")
             #expect(found.count == 1)
             #expect(found.first?.contains("secret") == false)
-            #expect(found.first?.hasPrefix("f:1: \(name): it is not super: and 28") == true)
+            #expect(found.first?.hasPrefix("f:1: \(name): expected super:DIGEST") == true)
         }
     }
 

@@ -74,7 +74,7 @@ struct SettingsTests {
         #expect(found[2].hasPrefix("f:4: 'zookeeper.connect' is not needed"))
         #expect(
             found[3]
-                == "f:5: 'retention.ms' is a topic's configuration, not a broker's; for all topics set 'log.retention.ms'"
+                == "f:5: 'retention.ms' is a topic config, not a broker property; to change the default for all topics, set 'log.retention.ms'"
         )
         #expect(found[4].hasPrefix("f:6: Invalid value -5"))
         #expect(found[5] == "f:7: unknown property 'a.name.like.no.other'")
@@ -82,7 +82,7 @@ struct SettingsTests {
 
     @Test func `listeners must be such as can be served and reached`() {
         #expect(problems("listeners=nonsense").first?.contains("'nonsense' is not NAME://HOST:PORT") == true)
-        #expect(problems("listeners=SSL://127.0.0.1:1").first?.contains("not built yet") == true)
+        #expect(problems("listeners=SSL://127.0.0.1:1").first?.contains("which is not supported") == true)
         #expect(
             problems("listeners=INTERNAL://127.0.0.1:1").first?.contains("listener.security.protocol.map")
                 == true)

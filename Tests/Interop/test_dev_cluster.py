@@ -87,7 +87,7 @@ def test_a_killed_broker_is_told_of_and_the_others_go_on(cluster):
     ready = cluster.start().wait_ready()
     victim = next(line for line in ready if line["id"] == "2")
     os.kill(int(victim["pid"]), signal.SIGKILL)
-    note = f"needletail: broker 2 (pid {victim['pid']}) was ended by signal 9 (Killed); 2 go on"
+    note = f"needletail: broker 2 (pid {victim['pid']}) was killed by signal 9 (Killed); 2 still running"
     eventually(lambda: note in cluster.err.read_text(), what=note)
     assert all(is_alive(line["pid"]) for line in ready if line is not victim)
     assert cluster.process.poll() is None
@@ -130,7 +130,7 @@ def test_a_broker_that_cannot_start_ends_the_cluster_and_says_why(cluster, tmp_p
     said = cluster.err.read_text()
     assert re.search(rf"^\[2\] needletail: listeners: cannot listen on PLAINTEXT://127.0.0.1:{port + 1}: the port is in use",
                      said, re.M), said
-    assert re.search(r"^needletail: broker 2 \(pid \d+\) ended with code 1 before it was ready", said, re.M), said
+    assert re.search(r"^needletail: broker 2 \(pid \d+\) exited with code 1 before it was ready", said, re.M), said
 
 
 def test_a_cluster_that_runs_is_not_disturbed_by_a_second_start(cluster):
@@ -206,7 +206,7 @@ def test_three_files_are_formatted_as_one_cluster_and_only_once(files):
     for i, meta in enumerate(found):
         assert f"{i + 1}@127.0.0.1:" in done.stdout and meta["directory.id"] in done.stdout
     again = needletail("format", *files)
-    assert again.returncode == 1 and again.stderr.count("is formatted already") == 3
+    assert again.returncode == 1 and again.stderr.count("is already formatted") == 3
     assert again.stderr.count("nothing was changed") == 3
     assert needletail("format", *files, "--ignore-formatted").returncode == 0
     assert found == [properties(file.parent / str(i + 1) / "meta.properties") for i, file in enumerate(files)]

@@ -1,4 +1,4 @@
-"""The README's example: two programs elect a master, one is killed, the other takes over."""
+"""The getting-started example: two programs elect a master, one is killed, the other takes over."""
 
 import subprocess
 import sys

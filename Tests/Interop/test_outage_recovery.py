@@ -72,7 +72,7 @@ def test_a_corrupt_compacted_leader_hands_over_and_is_copied_again(new_cluster):
     with segment_files(leader.log_dirs[0] / "t-0")[0].open("r+b") as segment:
         segment.seek(segment.read().index(b"record"))
         segment.write(b"R")
-    eventually(lambda: logged(leader, "copied anew", "topic=t"), 20, what="a new copy")
+    eventually(lambda: logged(leader, "Re-creating a corrupt replica", "topic=t"), 20, what="a new copy")
     cluster.wait_in_sync()
     assert cluster.values("t") == RECORDS
 

@@ -47,7 +47,7 @@ def read(bootstrap: str, topic: str, partition: int = 0, isolation: str = "read_
 
 
 def test_totals_are_right_while_workers_and_brokers_die(trio):
-    """The README's example, and with each worker a broker dies: of three times one coordinates the group or the transactions."""
+    """The getting-started example, and with each worker a broker dies: of three times one coordinates the group or the transactions."""
 
     def disturb():
         victim = random.choice(trio.servers)

@@ -69,7 +69,7 @@ def test_what_rots_is_put_back_from_another_replica(make_cluster):
             log.seek(100 + 1000 * server.number)
             log.write(b"rotten")
         eventually(lambda: file.read_bytes() == sound, 20, what="the batch is whole again")
-        assert "A batch is damaged" in server.log()
+        assert "Found a corrupt batch" in server.log()
     load.check()
 
 

@@ -86,7 +86,7 @@ struct AimedFaultTests {
         #expect(cluster.world.failure == nil)
         (b.term, b.committedOffset, b.terms) = (5, 8, [5: 2, 6: 3, 7: 5, 8: 5])
         checker.look(at: cluster.node(2), b, world: cluster.world)
-        #expect(cluster.world.failure?.rule == "what is committed stays")
+        #expect(cluster.world.failure?.rule == "committed entries are never lost")
     }
 
     /// Found by the simulator: the session could not be ended while the leadership was handed over, and was due all the time.

@@ -60,7 +60,7 @@ struct DamageScenarioTests {
         let damaged = try #require(cluster.nodes.first { $0 !== leader })
         try damageAndStart(damaged)
         #expect(cluster.run(forMs: 5000) { isWhole(damaged) })
-        #expect(lines.all.contains { $0.contains("is damaged at byte") && $0.contains("has no vote") })
+        #expect(lines.all.contains { $0.contains("corrupt at byte") && $0.contains("cannot lead the quorum") })
         cluster.run(forMs: 2000)
         leader.crash(.process)
         #expect(cluster.run(forMs: 10_000) { cluster.leader.map { $0 !== leader } ?? false })
@@ -73,8 +73,8 @@ struct DamageScenarioTests {
         try corrupt(leader)
         try damageAndStart(damaged)
         #expect(cluster.run(forMs: 15_000) { isWhole(damaged) })
-        #expect(lines.all.contains { $0.contains("The leader's snapshot came damaged") })
-        #expect(lines.all.contains { $0.contains("A snapshot is damaged; a new one takes its place") })
+        #expect(lines.all.contains { $0.contains("Received a corrupt snapshot from the leader") })
+        #expect(lines.all.contains { $0.contains("A snapshot is corrupt; replacing it") })
         #expect(cluster.nodes.allSatisfy { $0.probe?.failureReason == nil })
         #expect(cluster.world.failure == nil)
     }
@@ -119,7 +119,7 @@ struct DamageScenarioTests {
         // With one of the others alone it leads, for its log is the longest; then those two can do without it.
         let others = cluster.nodes.filter { $0 !== leader }
         others[0].start()
-        let gaveUp = "it and what follows comes back from the other voters"
+        let gaveUp = "fetching the rest from the other voters"
         #expect(cluster.run(forMs: 10_000) { lines.all.contains { $0.contains(gaveUp) } })
         others[1].start()
         let isThrough = cluster.run(forMs: 30_000) {

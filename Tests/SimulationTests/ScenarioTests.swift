@@ -86,7 +86,7 @@ struct ScenarioTests {
         #expect(cluster.run(forMs: 60_000) { cluster.leader.map { $0 !== full } ?? false })
         let end = try #require(cluster.leader?.probe?.logEndOffset) + 300
         #expect(cluster.run(forMs: 60_000) { (cluster.leader?.probe?.appliedOffset ?? 0) > end })
-        #expect(lines.all.contains { $0.contains("is silent until there is") })
+        #expect(lines.all.contains { $0.contains("Cannot write quorum-state") })
         full.disks[0].setCapacity(1 << 40)
         #expect(cluster.run(forMs: 10_000) { full.probe?.appliedOffset ?? 0 > end })
         #expect(cluster.world.failure == nil)

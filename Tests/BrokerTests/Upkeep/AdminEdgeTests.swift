@@ -101,7 +101,7 @@ struct AdminEdgeTests {
         #expect(harness.lines.contains { $0.level == .warning && $0.fields.contains { $0.value == name } })
         let config = try #require(try harness.describe(4, "1", [name]).configs.first)
         #expect(config.value == value && config.configSource == ConfigSource.dynamicBroker.rawValue)
-        #expect(config.documentation?.contains("The configuration file's value holds") == true)
+        #expect(config.documentation?.contains("A dynamic value is stored but ignored") == true)
     }
 
     @Test func `a listener's secrets are described, and not told`() throws {
