@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 
 /// `needletail bench`: load for any Kafka-compatible broker, and what it cost.
 struct BenchCommand: ParsableCommand {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CLinux
 import Client
+import ClientRuntime
 import Glibc
 import Vocabulary
 
@@ -21,7 +22,7 @@ final class BenchRun {
     private(set) var ownBefore: ProcessSample?
     private(set) var ownAfter: ProcessSample?
     private(set) var isInterrupted = false
-    private let driver: SocketDriver<BenchClient>
+    private let loop: BenchLoop
     private var nextProgress = now()
     private var lastShown: (at: Instant, records: Int, bytes: Int)?
     private let showsProgress: Bool
@@ -34,12 +35,13 @@ final class BenchRun {
         self.timing = timing
         self.reporting = reporting
         self.recordBytes = recordBytes
-        driver = SocketDriver(clients)
+        loop = BenchLoop(clients, isEndToEnd: kind == "end-to-end", records: timing.records)
         showsProgress = reporting.progress ?? (isatty(2) == 1)
         // Large buffers come and go all the time: they must not be mapped and unmapped each time.
         nt_keep_freed_memory()
     }
 
+    private var driver: SocketDriver<BenchClient> { loop.driver }
     private var clients: [BenchClient] { driver.machines }
 
     func execute() throws {
@@ -88,7 +90,7 @@ final class BenchRun {
         seconds = Double(end - from) / 1e9
         brokerAfter = try ProcessSample.sum(of: reporting.brokerPid)
         ownAfter = ProcessSample(pid: getpid())
-        measured = total()
+        measured = loop.total()
         for index in clients.indices {
             guard case .producer = clients[index] else { continue }
             driver.with(index) { client, _ in client.stop(at: end) }
@@ -97,8 +99,9 @@ final class BenchRun {
 
     /// Runs until then, or until there is nothing left to do.
     private func run(until limit: Instant, _ phase: String) throws {
+        var isOver = loop.isOver
         while now() < limit, !isOver {
-            driver.turn(until: showsProgress ? min(limit, nextProgress) : limit)
+            isOver = loop.run(until: showsProgress ? min(limit, nextProgress) : limit)
             if driver.isInterrupted {
                 isInterrupted = true
                 break
@@ -107,44 +110,13 @@ final class BenchRun {
         }
     }
 
-    /// All records of a counted run are acknowledged, and read where someone reads them.
-    private var isOver: Bool {
-        if kind == "end-to-end" {
-            guard let records = timing.records else { return false }
-            return clients.allSatisfy { if case .producer(let load) = $0 { load.isDone } else { true } }
-                && total().records >= records
-        }
-        return clients.allSatisfy(\.isDone)
-    }
-
     /// What is in flight still counts for latency and errors: at most ten seconds long.
     private func comeHome() throws {
         let limit = now().adding(milliseconds: isInterrupted ? 0 : 10_000)
-        func isHome() -> Bool {
-            let sent = clients.reduce(0) {
-                if case .producer(let load) = $1 { $0 + load.tally.records } else { $0 }
-            }
-            let isSent = clients.allSatisfy { if case .producer(let load) = $0 { load.isDone } else { true } }
-            return isSent && (kind != "end-to-end" || total().records >= sent)
-        }
-        while !isHome(), now() < limit { driver.turn(until: limit) }
-        final = total()
+        loop.drain(until: limit)
+        final = loop.total()
         for client in clients { if case .producer(let load) = client { produced.add(load.tally) } }
         if showsProgress { writeAll(2, Array("\r\u{1B}[K".utf8)) }
-    }
-
-    /// End to end counts what was read; what was sent is in `produced`.
-    private func total() -> BenchTally {
-        var sum = BenchTally()
-        for client in clients {
-            if kind == "end-to-end", case .producer(let load) = client {
-                for (error, count) in load.tally.errors { sum.errors[error, default: 0] += count }
-                sum.failedRecords += load.tally.failedRecords
-                continue
-            }
-            sum.add(client.tally)
-        }
-        return sum
     }
 
     private func show(_ phase: String) {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 
 /// `1024`, `1KiB`, `256KiB`, `1MiB`, `1kB`, `1MB`.
 struct ByteSize: ExpressibleByArgument {
@@ -74,13 +75,8 @@ enum Rate: ExpressibleByArgument {
     }
 }
 
-/// What record values hold.
-enum PayloadKind: ExpressibleByArgument {
-    case random, zeros
-    /// That fraction of each value repeats and so compresses well; the rest is random.
-    case compressible(Double)
-
-    init?(argument: String) {
+extension PayloadKind: ExpressibleByArgument {
+    package init?(argument: String) {
         let parts = argument.split(separator: ":", maxSplits: 1)
         switch parts.first {
         case "random" where parts.count == 1: self = .random
@@ -100,17 +96,26 @@ enum PayloadKind: ExpressibleByArgument {
         case .compressible(let fraction): "compressible:\(fraction)"
         }
     }
-    var defaultValueDescription: String { description }
+    package var defaultValueDescription: String { description }
+}
 
-    func fill(_ count: Int, using chance: inout some RandomNumberGenerator) -> [UInt8] {
+extension ZnodeWorkload: ExpressibleByArgument {
+    package init?(argument: String) {
+        if let operation = ZnodeOperation.allCases.first(where: { $0.name == argument }) {
+            self = .only(operation)
+            return
+        }
+        let parts = argument.split(separator: ":", maxSplits: 1)
+        guard parts.first == "mix" else { return nil }
+        let gets = parts.count == 2 ? Double(parts[1]) : 0.9
+        guard let gets, (0...1).contains(gets) else { return nil }
+        self = .mix(gets: gets)
+    }
+
+    var description: String {
         switch self {
-        case .zeros: return [UInt8](repeating: 0, count: count)
-        case .random: return (0..<count).map { _ in UInt8.random(in: .min ... .max, using: &chance) }
-        case .compressible(let fraction):
-            let plain = Array("{\"customer\":12345,\"state\":\"shipped\",\"item\":\"needle\"} ".utf8)
-            let repeated = Int(Double(count) * fraction)
-            let start = (0..<repeated).map { plain[$0 % plain.count] }
-            return start + (repeated..<count).map { _ in UInt8.random(in: .min ... .max, using: &chance) }
+        case .only(let operation): operation.name
+        case .mix(let gets): "mix:\(gets)"
         }
     }
 }

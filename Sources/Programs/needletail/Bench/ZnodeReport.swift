@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 
 /// The result: a table for people, JSON for programs.
 extension ZnodeRun {

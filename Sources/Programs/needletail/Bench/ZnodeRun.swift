@@ -1,13 +1,14 @@
 import ArgumentParser
 import CLinux
 import Client
+import ClientRuntime
 import Glibc
 import Vocabulary
 
 /// One run of a znode bench: connect and prepare, warm up, measure, let what is in flight come home, clean up.
 final class ZnodeRun {
     let command: BenchZnode
-    private let driver: SocketDriver<ZnodeLoad>
+    private let loop: ZnodeLoop
     private var nextProgress = now()
     private var lastShown: (at: Instant, operations: Int)?
     private let showsProgress: Bool
@@ -21,7 +22,7 @@ final class ZnodeRun {
 
     init(_ command: BenchZnode, _ plan: ZnodePlan) {
         self.command = command
-        driver = SocketDriver(
+        loop = ZnodeLoop(
             (0..<command.clients).map { index in
                 ZnodeLoad(plan, index: index, client: command.service.settings(index: index))
             })
@@ -29,6 +30,7 @@ final class ZnodeRun {
         nt_keep_freed_memory()
     }
 
+    private var driver: SocketDriver<ZnodeLoad> { loop.driver }
     private var loads: [ZnodeLoad] { driver.machines }
 
     /// Whatever happens, the clients have deleted their nodes and closed their sessions afterwards, as far as that is possible.
@@ -89,8 +91,8 @@ final class ZnodeRun {
 
     /// Until then, or until all operations are done.
     private func run(until limit: Instant, _ phase: String) {
-        while now() < limit, loads.contains(where: { $0.phase == .running }) {
-            driver.turn(until: showsProgress ? min(limit, nextProgress) : limit)
+        while now() < limit, !loop.isOver {
+            loop.run(until: showsProgress ? min(limit, nextProgress) : limit)
             if driver.isInterrupted {
                 isInterrupted = true
                 return
@@ -102,7 +104,7 @@ final class ZnodeRun {
     private func comeHome() {
         for index in loads.indices { driver.with(index) { load, _ in load.stop() } }
         let limit = now().adding(milliseconds: 10_000)
-        while loads.contains(where: { $0.inFlight > 0 }), now() < limit { driver.turn(until: limit) }
+        loop.drain(until: limit)
         final = total()
     }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 import Messages
 import Vocabulary
 

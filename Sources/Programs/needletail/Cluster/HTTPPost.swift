@@ -1,5 +1,6 @@
 import ArgumentParser
 import CLinux
+import ClientRuntime
 import Glibc
 
 /// One POST without a body to a broker's HTTP listener, and its answer. Blocks.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 import Glibc
 import Messages
 import Metadata

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CLinux
+import ClientRuntime
 import Glibc
 import Host
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 import Glibc
 
 /// Where the cluster is, for every command that talks to one.

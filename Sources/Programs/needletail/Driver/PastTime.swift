@@ -1,3 +1,4 @@
+import ClientRuntime
 import Glibc
 import Vocabulary
 

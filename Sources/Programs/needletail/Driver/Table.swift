@@ -1,3 +1,5 @@
+import ClientRuntime
+
 /// Prints rows in columns: the first aligned left, the others right.
 func printTable(_ rows: [[String]], indent: Int = 0) {
     guard let header = rows.first else { return }

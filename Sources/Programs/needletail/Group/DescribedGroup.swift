@@ -1,4 +1,5 @@
 import Client
+import ClientRuntime
 import Messages
 import Vocabulary
 import Wire

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 import Vocabulary
 
 /// `needletail group`: who reads what together, how far, and how far behind.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 import Vocabulary
 
 struct GroupReset: ParsableCommand {

@@ -1,24 +1,17 @@
+import ClientRuntime
 import CommitLog
 import Glibc
 import Vocabulary
 
 /// One run of `log dump`: goes through the files below a path and keeps count.
 final class Dump {
-    let printsRecords: Bool
-    let printsEntries: Bool
-    let isQuiet: Bool
-    private(set) var problems = 0
     private let path: String
-    private var out = Output()
+    private let report: DumpReport
     private(set) var files = 0
-    private var batches = 0
-    private var records = 0
 
-    init(path: String, printsRecords: Bool, printsEntries: Bool, isQuiet: Bool) {
+    init(path: String, report: DumpReport) {
         self.path = path
-        self.printsRecords = printsRecords
-        self.printsEntries = printsEntries
-        self.isQuiet = isQuiet
+        self.report = report
     }
 
     /// - Returns: false, with errno, when the path cannot be read.
@@ -30,24 +23,9 @@ final class Dump {
         } else {
             file(path)
         }
-        out.append(
-            line: "\(count(files, "file")), \(batches) batches, \(count(records, "record")), \(count(problems, "problem"))"
-        )
-        out.flush()
+        let (records, problems) = (count(report.records, "record"), count(report.problems, "problem"))
+        report.finish(summary: "\(count(files, "file")), \(report.batches) batches, \(records), \(problems)")
         return true
-    }
-
-    func line(_ text: String) { if !isQuiet { out.append(line: text) } }
-    func line(_ text: TerminalLine) { if !isQuiet { out.append(line: text) } }
-
-    func problem(_ path: String, _ text: String) {
-        problems += 1
-        out.append(line: "PROBLEM \(path): \(text)")
-    }
-
-    func counted(batches: Int, records: Int) {
-        self.batches += batches
-        self.records += records
     }
 
     private func visit(_ directory: String) -> Bool {
@@ -79,29 +57,29 @@ final class Dump {
         let suffix = name.lastIndex(of: ".").map { String(name[$0...]) } ?? ""
         switch suffix {
         case ".log" where segmentBase(path) != nil:
-            line("\(path)")
-            SegmentDump(dump: self, path: path, base: segmentBase(path)!).run()
+            report.line("\(path)")
+            SegmentDump(dump: report, path: path, base: segmentBase(path)!).run()
         case ".index", ".timeindex", ".txnindex":
-            line("\(path)")
-            IndexDump(dump: self, path: path).run(suffix)
+            report.line("\(path)")
+            IndexDump(dump: report, path: path).run(suffix, base: segmentBase(path))
         case ".snapshot" where segmentBase(path) != nil:
-            line("\(path)")
-            SnapshotDump(dump: self, path: path).run()
+            report.line("\(path)")
+            SnapshotDump(dump: report, path: path).run()
         case ".checkpoint" where QuorumDump.isSnapshot(name):
-            line("\(path)")
-            QuorumDump(dump: self, path: path).runSnapshot()
+            report.line("\(path)")
+            QuorumDump(dump: report, path: path).runSnapshot()
         case _ where name == "quorum-state":
-            line("\(path)")
-            QuorumDump(dump: self, path: path).runState()
+            report.line("\(path)")
+            QuorumDump(dump: report, path: path).runState()
         case _ where name == "recovery-point":
-            line("\(path)")
-            QuorumDump(dump: self, path: path).runRecoveryPoint()
+            report.line("\(path)")
+            QuorumDump(dump: report, path: path).runRecoveryPoint()
         case _ where name == CheckpointJournal.fileName:
-            line("\(path)")
+            report.line("\(path)")
             journal(path)
         case _
         where name.hasSuffix("checkpoint") || ["partition.metadata", "meta.properties", "journal.properties"].contains(name):
-            line("\(path)")
+            report.line("\(path)")
             text(path, isCheckpoint: name.hasSuffix("checkpoint"))
         default: return
         }
@@ -110,29 +88,29 @@ final class Dump {
 
     /// What a broker that runs knows of its logs; of several lines of one log the last counts.
     private func journal(_ path: String) {
-        guard let bytes = readBytes(path) else { return problem(path, "cannot be read: \(describe(errno))") }
+        guard let bytes = readBytes(path) else { return report.problem(path, "cannot be read: \(describe(errno))") }
         let journal = CheckpointJournal.decode(bytes)
         func text(_ offset: Offset?) -> String { offset.map { String($0.value) } ?? "unknown" }
         for row in journal.rows {
-            line(
+            report.line(
                 "  \(row.partition) recovery point \(text(row.marks.recoveryPoint)), log start \(text(row.marks.startOffset)), "
                     + "high watermark \(text(row.marks.highWatermark))")
         }
-        if journal.isDamaged { problem(path, "is corrupt; the broker will scan all logs at its next start") }
+        if journal.isDamaged { report.problem(path, "is corrupt; the broker will scan all logs at its next start") }
     }
 
     /// Kafka's checkpoint files: version, number of lines, lines.
     private func text(_ path: String, isCheckpoint: Bool) {
-        guard let text = readText(path) else { return problem(path, "cannot be read: \(describe(errno))") }
+        guard let text = readText(path) else { return report.problem(path, "cannot be read: \(describe(errno))") }
         // The broker skips empty lines too.
         let lines = text.exact.split(separator: "\n")
-        for content in lines { line("  \(content)") }
+        for content in lines { report.line("  \(content)") }
         guard isCheckpoint else { return }
         guard lines.count >= 2, lines.first == "0", let announced = Int(lines[lines.startIndex + 1]) else {
-            return problem(path, "is not a version 0 checkpoint file")
+            return report.problem(path, "is not a version 0 checkpoint file")
         }
         if announced != lines.count - 2 {
-            problem(path, "declares \(announced) entries but has \(lines.count - 2)")
+            report.problem(path, "declares \(announced) entries but has \(lines.count - 2)")
         }
     }
 }

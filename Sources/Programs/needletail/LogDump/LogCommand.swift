@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 import Glibc
 
 /// `needletail log`: what lies in a log directory. Only reads.
@@ -30,9 +31,10 @@ struct LogDump: ParsableCommand {
     @Flag(name: .shortAndLong, help: "Print only problems and a summary.") var quiet = false
 
     func run() throws {
-        let dump = Dump(path: path, printsRecords: records, printsEntries: entries, isQuiet: quiet)
+        let report = DumpReport(printsRecords: records, printsEntries: entries, isQuiet: quiet)
+        let dump = Dump(path: path, report: report)
         guard dump.run() else { throw Failure.failed("cannot read \(path): \(describe(errno))") }
-        if dump.problems > 0 { throw ExitCode.failure }
+        if report.problems > 0 { throw ExitCode.failure }
         if dump.files == 0 { throw Failure.failed("no segment, index, snapshot or checkpoint found at \(path)") }
     }
 }

@@ -1,3 +1,4 @@
+import ClientRuntime
 import Glibc
 import Records
 import Vocabulary
@@ -5,7 +6,7 @@ import Vocabulary
 /// The quorum's own files in `__cluster_metadata-0`: snapshots of topics, configurations and znodes, `123-4.checkpoint`
 /// by their end and term, and `quorum-state`. Their checksums are checked, and what they begin with is printed.
 struct QuorumDump {
-    let dump: Dump
+    let dump: DumpReport
     let path: String
 
     /// Whether a file of that name is a snapshot of the quorum's.
@@ -31,11 +32,11 @@ struct QuorumDump {
         var counts: [UInt8: (sections: Int, bytes: Int)] = [:]
         var sections: UInt64 = 0
         var isWhole = false
-        while let head = read(file, 8) {
+        while let head = readBytes(file, 8) {
             if head.isEmpty { break }
             if isWhole { return dump.problem(path, "has trailing bytes after the footer") }
             let length = Self.integer(head, at: 0)
-            guard head.count == 8, length > 0, let body = read(file, length), body.count == length else {
+            guard head.count == 8, length > 0, let body = readBytes(file, length), body.count == length else {
                 return dump.problem(path, "is truncated in section \(sections)")
             }
             guard body.withUnsafeBytes({ crc32c($0) }) == UInt32(Self.integer(head, at: 4)) else {
@@ -60,18 +61,6 @@ struct QuorumDump {
             dump.line("  \(name): \(count(found.sections, "section")), \(count(found.bytes, "byte"))")
         }
         if !isWhole { dump.problem(path, "is incomplete: the footer is missing") }
-    }
-
-    /// - Returns: fewer bytes at the file's end; nil when it cannot be read.
-    private func read(_ file: UnsafeMutablePointer<FILE>, _ wanted: Int) -> [UInt8]? {
-        var bytes: [UInt8] = []
-        var chunk = [UInt8](repeating: 0, count: min(wanted, 1 << 20))
-        while bytes.count < wanted {
-            let got = fread(&chunk, 1, min(chunk.count, wanted - bytes.count), file)
-            if got == 0 { return ferror(file) == 0 ? bytes : nil }
-            bytes += chunk[..<got]
-        }
-        return bytes
     }
 
     private static func integer(_ bytes: [UInt8], at position: Int) -> Int {

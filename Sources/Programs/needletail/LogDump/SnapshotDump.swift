@@ -1,3 +1,4 @@
+import ClientRuntime
 import Glibc
 import Messages
 import Records
@@ -5,7 +6,7 @@ import Wire
 
 /// A `.snapshot` file: what the log knew of idempotent producers at that offset.
 struct SnapshotDump {
-    let dump: Dump
+    let dump: DumpReport
     let path: String
 
     func run() {

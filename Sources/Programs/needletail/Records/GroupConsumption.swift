@@ -1,4 +1,5 @@
 import Client
+import ClientRuntime
 import Vocabulary
 
 /// Reads a topic with others: each record is printed by one of them, and again by another only if the first died before it had committed.

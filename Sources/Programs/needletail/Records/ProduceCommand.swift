@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import ClientRuntime
 import Records
 import Vocabulary
 
@@ -73,9 +74,8 @@ struct ProduceCommand: ParsableCommand {
             separator: keySeparator.map { Array($0.utf8) }, null: null.map { Array($0.utf8) },
             headers: header.map { .init(key: $0.name, value: Array($0.value.utf8)) }, partition: partition)
         let loop = ProduceLoop(
-            ProducerClient(cluster: cluster, producer: settings), topic: topic, lines: lines,
-            isAcknowledged: acks != .none, quiet: quiet)
-        try loop.run()
+            ProducerClient(cluster: cluster, producer: settings), topic: topic, lines: lines)
+        try loop.run(isAcknowledged: acks != .none, quiet: quiet)
     }
 }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 import ZooKeeper
 
 struct ZnodeGet: ParsableCommand {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 import Vocabulary
 import ZooKeeper
 
@@ -56,7 +57,7 @@ enum ZnodeText {
 
     static func json(data: [UInt8]?) -> [(String, JSON)] {
         guard let data else { return [("data", .null)] }
-        guard let text = JSON.text(data) else { return [("dataBase64", .string(base64(data)))] }
+        guard let text = JSON.text(data[...]) else { return [("dataBase64", .string(base64(data[...])))] }
         return [("data", .string(text))]
     }
 

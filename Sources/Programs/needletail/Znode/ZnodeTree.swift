@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClientRuntime
 import Vocabulary
 import ZooKeeper
 

@@ -1,22 +1,25 @@
 import CLinux
-import Client
+package import Client
 import Glibc
-import Vocabulary
+package import Vocabulary
 
 private struct Place: Hashable { let machine: Int; let link: LinkID }
 
 /// Runs client machines against real sockets, in the calling thread: one epoll, one turn after the other.
 ///
 /// The machines decide everything; here bytes move and time passes. SIGINT and SIGTERM become `isInterrupted`.
-final class SocketDriver<Machine: ClientMachine> {
-    private(set) var machines: [Machine]
+///
+/// Only calls from this module are specialized, so hot loops belong here. Methods that run once per connection opt
+/// out of specialization to save compile time.
+package final class SocketDriver<Machine: ClientMachine> {
+    package private(set) var machines: [Machine]
     /// Someone wants the program to stop.
-    private(set) var isInterrupted = false
+    package private(set) var isInterrupted = false
     /// Descriptors of the owner that became readable in the last turn.
     private(set) var readable: Set<Int32> = []
 
     /// Whether a connection waits for DNS.
-    var isResolving: Bool { resolver.nextDue != nil }
+    package var isResolving: Bool { resolver.nextDue != nil }
 
     private var resolver = LinkResolver<Place>()
     private let epoll: Int32
@@ -28,7 +31,8 @@ final class SocketDriver<Machine: ClientMachine> {
     private var dirty: [UInt64] = []
     private var events = [nt_event](repeating: nt_event(), count: 256)
 
-    init(_ machines: [Machine]) {
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package init(_ machines: [Machine]) {
         self.machines = machines
         wakes = Array(repeating: now(), count: machines.count)
         epoll = nt_epoll_create()
@@ -50,20 +54,20 @@ final class SocketDriver<Machine: ClientMachine> {
     func unwatch(_ fd: Int32) { nt_epoll_remove(epoll, fd) }
 
     /// Uses one machine, and lets it act on what was put in.
-    func with<R>(_ index: Int, _ body: (inout Machine, Instant) -> R) -> R {
+    package func with<R>(_ index: Int, _ body: (inout Machine, Instant) -> R) -> R {
         let result = body(&machines[index], now())
         step(index, .woke)
         return result
     }
 
     /// The same for effects which the body hands out itself.
-    func perform(_ index: Int, _ body: (inout Machine, Instant) -> [LinkEffect]) {
+    package func perform(_ index: Int, _ body: (inout Machine, Instant) -> [LinkEffect]) {
         run(body(&machines[index], now()), of: index)
         flush()
     }
 
     /// Waits for something to happen, at most until `limit`, and deals with it.
-    func turn(until limit: Instant = .distantFuture) {
+    package func turn(until limit: Instant = .distantFuture) {
         flush()
         let due = min(limit, wakes.min() ?? .distantFuture, resolver.nextDue ?? .distantFuture)
         let count = nt_epoll_wait(epoll, &events, 256, timeoutMs(until: due))
@@ -126,12 +130,14 @@ final class SocketDriver<Machine: ClientMachine> {
         }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func lost(_ key: UInt64, _ reason: String) {
         guard let (_, place) = sockets[key] else { return }
         drop(key)
         step(place.machine, .closed(place.link, reason: reason))
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func drop(_ key: UInt64) {
         guard let (socket, place) = sockets.removeValue(forKey: key) else { return }
         nt_epoll_remove(epoll, socket.fd)
@@ -147,8 +153,7 @@ final class SocketDriver<Machine: ClientMachine> {
         for effect in effects {
             switch effect {
             case .connect(let link, let host, let port):
-                let place = Place(machine: index, link: link)
-                if let addresses = resolver.resolve(Endpoint(host: host, port: port), for: place) { connect(place, addresses, port) }
+                resolve(Endpoint(host: host, port: port), for: Place(machine: index, link: link))
             case .send(let link, let frame):
                 guard let key = keys[Place(machine: index, link: link)] else { continue }
                 sockets[key]!.socket.enqueue(frame)
@@ -161,6 +166,7 @@ final class SocketDriver<Machine: ClientMachine> {
         }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func advanceLookups() {
         for (place, event) in resolver.takeEvents() {
             switch event {
@@ -174,6 +180,7 @@ final class SocketDriver<Machine: ClientMachine> {
         }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func connect(_ place: Place, _ addresses: [String], _ port: Int32) {
         do throws(SystemError) {
             let socket = try Socket(host: addresses[0], port: port)
@@ -185,6 +192,11 @@ final class SocketDriver<Machine: ClientMachine> {
             if addresses.count > 1 { return connect(place, Array(addresses.dropFirst()), port) }
             step(place.machine, .closed(place.link, reason: "\(error)"))
         }
+    }
+
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    private func resolve(_ endpoint: Endpoint, for place: Place) {
+        if let addresses = resolver.resolve(endpoint, for: place) { connect(place, addresses, endpoint.port) }
     }
 
     /// Sends what the turn brought, once a connection.
@@ -209,5 +221,5 @@ final class SocketDriver<Machine: ClientMachine> {
     }
 }
 
-func now() -> Instant { Instant(nanoseconds: nt_monotonic_nanoseconds()) }
-func wallClock() -> Timestamp { Timestamp(milliseconds: nt_wall_milliseconds()) }
+package func now() -> Instant { Instant(nanoseconds: nt_monotonic_nanoseconds()) }
+package func wallClock() -> Timestamp { Timestamp(milliseconds: nt_wall_milliseconds()) }

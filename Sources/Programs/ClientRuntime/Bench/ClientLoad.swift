@@ -1,11 +1,11 @@
-import Client
-import Vocabulary
+package import Client
+package import Vocabulary
 
 /// One producer of a bench that sends as the clients that people have: records are handed in one by one, gathered in a buffer, and leave
 /// in batches, one for each partition in a request to their broker. Its settings are those of Apache Kafka's Java client.
-final class ClientLoad: ProducingLoad {
+package final class ClientLoad: ProducingLoad {
     private var client: ProducerClient
-    private(set) var tally = BenchTally()
+    package private(set) var tally = BenchTally()
     private let plan: ProducePlan
     private let values: [[UInt8]]
     private var chance: SeededGenerator
@@ -20,7 +20,7 @@ final class ClientLoad: ProducingLoad {
     /// Requests that go out one by one, a system call each, as from that client's network thread.
     private var unsent: [LinkEffect] = []
 
-    init(_ plan: ProducePlan, index: Int, cluster: Cluster.Settings) {
+    package init(_ plan: ProducePlan, index: Int, cluster: Cluster.Settings) {
         self.plan = plan
         var chance = SeededGenerator(seed: UInt64(index) + 1)
         var settings = Producer.Settings()
@@ -44,30 +44,30 @@ final class ClientLoad: ProducingLoad {
         return tally
     }
 
-    var unreachable: String? { client.cluster.unreachable }
+    package var unreachable: String? { client.cluster.unreachable }
 
-    var isReady: Bool {
+    package var isReady: Bool {
         plan.topics.allSatisfy { name in
             guard let topic = client.cluster.view.topics[name] else { return false }
             return !topic.partitions.isEmpty && topic.partitions.allSatisfy { $0.leader != BrokerID.none }
         }
     }
 
-    var isDone: Bool { (stoppedAt != nil || recordsLeft == 0) && due(at: stoppedAt ?? .distantFuture) == 0 && client.producer.isEmpty }
+    package var isDone: Bool { (stoppedAt != nil || recordsLeft == 0) && due(at: stoppedAt ?? .distantFuture) == 0 && client.producer.isEmpty }
 
-    func start(at now: Instant, records: Int?) {
+    package func start(at now: Instant, records: Int?) {
         startedAt = now
         recordsLeft = records ?? .max
     }
 
-    func measure(from now: Instant) {
+    package func measure(from now: Instant) {
         tally = newTally
         measuredFrom = now
     }
 
-    func stop(at now: Instant) { stoppedAt = now }
+    package func stop(at now: Instant) { stoppedAt = now }
 
-    func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
+    package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         unsent += proceed(client.step(event, at: now), at: now)
         var next: [LinkEffect] = []
         while let effect = unsent.first {
@@ -78,7 +78,7 @@ final class ClientLoad: ProducingLoad {
         return unsent.isEmpty ? next : next + [.wake(at: now)]
     }
 
-    func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
+    package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         unsent += client.receive(frame, on: link, at: now)
         return [.wake(at: now)]
     }

@@ -1,5 +1,5 @@
 import CLinux
-import Client
+package import Client
 import Glibc
 import Host
 import Synchronization
@@ -10,7 +10,7 @@ private let pool = ResolverPool()
 private let lookupMaxMs: Int64 = 20_000
 
 /// Starts resolving alternative servers together, so that their lookup times do not add up on failover.
-func prefetchAddresses(of servers: [Endpoint]) {
+package func prefetchAddresses(of servers: [Endpoint]) {
     for server in servers where servers.count > 1 { _ = pool.resolve(server.host, by: now()) { _ in } }
 }
 

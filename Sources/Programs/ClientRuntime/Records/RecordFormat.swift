@@ -1,62 +1,17 @@
-import ArgumentParser
 import Client
 import Records
 import Vocabulary
 
 /// How `consume` prints a record: one of the named forms, or a template in kcat's manner.
-struct RecordFormat: ExpressibleByArgument {
-    private enum Piece {
+package struct RecordFormat: Sendable {
+    package enum Piece: Sendable {
         case text([UInt8])
         case topic, partition, offset, key, value, timestamp, headers, keySize, valueSize
     }
-    private enum Form { case json, pieces([Piece]) }
+    package enum Form: Sendable { case json, pieces([Piece]) }
     private let form: Form
 
-    static let valueOnly = RecordFormat(pieces: [.value, .text([10])])
-
-    /// Only `valueOnly` is a default; a reflected value is nothing to show in a help text.
-    var defaultValueDescription: String { "value" }
-
-    private init(pieces: [Piece]) { self.init(form: .pieces(pieces)) }
-    private init(form: Form) { self.form = form }
-
-    init?(argument: String) {
-        switch argument {
-        case "value": self = .valueOnly
-        case "key-value": self.init(pieces: [.key, .text([9]), .value, .text([10])])
-        case "json": self.init(form: .json)
-        default:
-            guard argument.contains("%"), let pieces = Self.parse(argument) else { return nil }
-            self.init(pieces: pieces)
-        }
-    }
-
-    private static let letters: [Character: Piece] = [
-        "t": .topic, "p": .partition, "o": .offset, "k": .key, "v": .value, "s": .value, "T": .timestamp,
-        "h": .headers, "K": .keySize, "V": .valueSize, "S": .valueSize, "%": .text([37]),
-    ]
-    private static let escapes: [Character: UInt8] = ["n": 10, "t": 9, "r": 13, "0": 0, "\\": 92]
-
-    private static func parse(_ template: String) -> [Piece]? {
-        var pieces: [Piece] = []
-        var text: [UInt8] = []
-        var rest = template[...]
-        while let character = rest.popFirst() {
-            switch character {
-            case "%":
-                guard let letter = rest.popFirst(), let piece = letters[letter] else { return nil }
-                if !text.isEmpty { pieces.append(.text(text)) }
-                text = []
-                pieces.append(piece)
-            case "\\":
-                guard let letter = rest.popFirst() else { return nil }
-                if let byte = escapes[letter] { text.append(byte) } else { text += Array("\\\(letter)".utf8) }
-            default: text += Array(String(character).utf8)
-            }
-        }
-        if !text.isEmpty { pieces.append(.text(text)) }
-        return pieces
-    }
+    package init(form: Form) { self.form = form }
 
     func write(
         _ record: FetchedChunk.Record, of place: TopicPartition, _ payload: RawSpan, _ out: inout Output
@@ -137,7 +92,7 @@ struct RecordFormat: ExpressibleByArgument {
 
     private func field(_ name: String, _ bytes: [UInt8]?) -> (String, JSON) {
         guard let bytes else { return (name, .null) }
-        if let text = JSON.text(bytes) { return (name, .string(text)) }
-        return (name + "Base64", .string(base64(bytes)))
+        if let text = JSON.text(bytes[...]) { return (name, .string(text)) }
+        return (name + "Base64", .string(base64(bytes[...])))
     }
 }

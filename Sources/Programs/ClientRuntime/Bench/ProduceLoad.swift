@@ -1,8 +1,8 @@
-import Client
-import Vocabulary
+package import Client
+package import Vocabulary
 
 /// One producer of a bench: sends prepared batches when their records are due, or as fast as they are acknowledged.
-final class ProduceLoad: ProducingLoad {
+package final class ProduceLoad: ProducingLoad {
     /// Records that go one way: without keys one lane that takes the partitions in turn, a batch each; with keys a lane
     /// for each partition, as a key's records must all go there.
     struct Lane {
@@ -27,7 +27,7 @@ final class ProduceLoad: ProducingLoad {
     enum Identity { case none, asking, given(id: Int64, epoch: Int16) }
 
     var cluster: Cluster
-    var tally = BenchTally()
+    package var tally = BenchTally()
     let plan: ProducePlan
     private var chance: SeededGenerator
     var lanes: [Lane] = []
@@ -45,7 +45,7 @@ final class ProduceLoad: ProducingLoad {
     var sequences: [TopicPartition: Int32] = [:]
     static let identityToken = 0
 
-    init(_ plan: ProducePlan, index: Int, cluster settings: Cluster.Settings) {
+    package init(_ plan: ProducePlan, index: Int, cluster settings: Cluster.Settings) {
         self.plan = plan
         cluster = Cluster(settings)
         chance = SeededGenerator(seed: UInt64(index) + 1)
@@ -60,40 +60,40 @@ final class ProduceLoad: ProducingLoad {
         return tally
     }
 
-    var unreachable: String? { cluster.unreachable }
+    package var unreachable: String? { cluster.unreachable }
 
-    var isReady: Bool {
+    package var isReady: Bool {
         guard !lanes.isEmpty else { return false }
         if plan.isIdempotent, case .given = identity { return true }
         return !plan.isIdempotent
     }
-    var isDone: Bool {
+    package var isDone: Bool {
         flights.isEmpty
             && (recordsLeft == 0
                 || lanes.indices.allSatisfy { ready($0, at: stoppedAt ?? .distantFuture) == 0 })
             && (recordsLeft == 0 || stoppedAt != nil)
     }
 
-    func start(at now: Instant, records: Int?) {
+    package func start(at now: Instant, records: Int?) {
         startedAt = now
         recordsLeft = records ?? .max
     }
 
-    func measure(from now: Instant) {
+    package func measure(from now: Instant) {
         tally = newTally
         measuredFrom = now
     }
 
-    func stop(at now: Instant) { stoppedAt = now }
+    package func stop(at now: Instant) { stoppedAt = now }
 
-    func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
+    package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         // Where nothing is acknowledged this is all that is ever heard of a refusal.
         if plan.acks == 0, startedAt != nil, case .closed(_, let reason) = event { tally.failed(reason, records: 0) }
         cluster.step(event, at: now)
         return advance(at: now)
     }
 
-    func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
+    package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         if let reply = cluster.receive(frame, on: link, at: now) { answered(reply, frame, at: now) }
         return advance(at: now)
     }

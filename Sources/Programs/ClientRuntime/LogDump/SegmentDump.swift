@@ -3,12 +3,18 @@ import Glibc
 import Records
 
 /// A `.log` file: its batches in order.
-struct SegmentDump {
-    let dump: Dump
+package struct SegmentDump {
+    let dump: DumpReport
     let path: String
     let base: Int64
 
-    func run() {
+    package init(dump: DumpReport, path: String, base: Int64) {
+        self.dump = dump
+        self.path = path
+        self.base = base
+    }
+
+    package func run() {
         var next = base
         var batches = 0
         var records = 0

@@ -1,8 +1,8 @@
-import Client
-import Vocabulary
+package import Client
+package import Vocabulary
 
 /// A producer of a bench, however it sends.
-protocol ProducingLoad: AnyObject, ClientMachine {
+package protocol ProducingLoad: AnyObject, ClientMachine {
     var isReady: Bool { get }
     var isDone: Bool { get }
     var unreachable: String? { get }
@@ -15,18 +15,18 @@ protocol ProducingLoad: AnyObject, ClientMachine {
 }
 
 /// One client of a bench: a producer or a consumer, so that one driver runs both.
-enum BenchClient: ClientMachine {
+package enum BenchClient: ClientMachine {
     case producer(any ProducingLoad)
     case consumer(ConsumeLoad)
 
-    func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
+    package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         switch self {
         case .producer(let load): load.step(event, at: now)
         case .consumer(let load): load.step(event, at: now)
         }
     }
 
-    func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
+    package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         switch self {
         case .producer(let load): load.receive(frame, on: link, at: now)
         case .consumer(let load): load.receive(frame, on: link, at: now)
@@ -34,7 +34,7 @@ enum BenchClient: ClientMachine {
     }
 
     /// Knows the cluster and waits for `start`.
-    var isReady: Bool {
+    package var isReady: Bool {
         switch self {
         case .producer(let load): load.isReady
         case .consumer(let load): load.isReady
@@ -49,21 +49,21 @@ enum BenchClient: ClientMachine {
         }
     }
 
-    var unreachable: String? {
+    package var unreachable: String? {
         switch self {
         case .producer(let load): load.unreachable
         case .consumer(let load): load.cluster.unreachable
         }
     }
 
-    var tally: BenchTally {
+    package var tally: BenchTally {
         switch self {
         case .producer(let load): load.tally
         case .consumer(let load): load.tally
         }
     }
 
-    func start(at now: Instant, records: Int?) {
+    package func start(at now: Instant, records: Int?) {
         switch self {
         case .producer(let load): load.start(at: now, records: records)
         case .consumer(let load): load.start()
@@ -71,7 +71,7 @@ enum BenchClient: ClientMachine {
     }
 
     /// Counts from here on.
-    func measure(from now: Instant) {
+    package func measure(from now: Instant) {
         switch self {
         case .producer(let load): load.measure(from: now)
         case .consumer(let load): load.measure(from: now)
@@ -79,7 +79,7 @@ enum BenchClient: ClientMachine {
     }
 
     /// Begins nothing new. What was due by then is still sent.
-    func stop(at now: Instant) {
+    package func stop(at now: Instant) {
         switch self {
         case .producer(let load): load.stop(at: now)
         case .consumer(let load): load.stop()

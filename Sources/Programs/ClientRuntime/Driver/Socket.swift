@@ -3,10 +3,10 @@ import Client
 import Glibc
 
 /// One TCP connection of a driver: non-blocking, with what is yet to be sent and what has arrived.
-final class Socket {
+package final class Socket {
     enum Progress { case done, blocked, failed(String) }
 
-    let fd: Int32
+    package let fd: Int32
     let host: String
     let inbox = ReceiveBuffer()
     private(set) var isOpen = false
@@ -19,7 +19,7 @@ final class Socket {
 
     /// Starts connecting. The host is resolved here, which may block.
     /// - Throws: `SystemError` when there is no such host or no way to it.
-    init(host: String, port: Int32) throws(SystemError) {
+    package init(host: String, port: Int32) throws(SystemError) {
         self.host = host
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
@@ -67,7 +67,7 @@ final class Socket {
     private static let joinedBytesMax = 16 * 1024
 
     /// The connection attempt ended: nil when it succeeded, else why not.
-    func finishConnecting() -> String? {
+    package func finishConnecting() -> String? {
         var error: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size)
@@ -119,12 +119,12 @@ final class Socket {
 }
 
 /// What the system said, in lower case, for the middle of a sentence.
-struct SystemError: Error, CustomStringConvertible {
-    let description: String
-    init(_ text: String) { description = text }
+package struct SystemError: Error, CustomStringConvertible {
+    package let description: String
+    package init(_ text: String) { description = text }
 }
 
-func describe(_ errno: Int32) -> String {
+package func describe(_ errno: Int32) -> String {
     guard let text = strerror(errno) else { return "error \(errno)" }
     let words = String(cString: text)
     return words.prefix(1).lowercased() + words.dropFirst()

@@ -1,25 +1,27 @@
-import Client
+package import Client
 import Messages
 import Records
-import Vocabulary
+package import Vocabulary
 import Wire
 
 /// What every consumer of a run does.
-struct ConsumePlan {
-    var fetchBytes: Int32 = 8 << 20
-    var partitionBytes: Int32 = 1 << 20
-    var minBytes: Int32 = 1
-    var maxWaitMs: Int32 = 500
-    var verifies = false
+package struct ConsumePlan {
+    package var fetchBytes: Int32 = 8 << 20
+    package var partitionBytes: Int32 = 1 << 20
+    package var minBytes: Int32 = 1
+    package var maxWaitMs: Int32 = 500
+    package var verifies = false
     /// Values begin with the time they were due.
-    var readsTimes = false
+    package var readsTimes = false
     /// At a partition's end its reading begins anew.
-    var rewinds = false
-    var startsAtEnd = false
+    package var rewinds = false
+    package var startsAtEnd = false
+
+    package init() {}
 }
 
 /// One consumer of a bench: one Fetch in flight to each broker; batches are counted where they lie and not copied.
-final class ConsumeLoad: ClientMachine {
+package final class ConsumeLoad: ClientMachine {
     private struct Lane {
         var start: Offset = -1; var end: Offset = -1; var position: Offset = -1; var isDone = false
     }
@@ -39,7 +41,7 @@ final class ConsumeLoad: ClientMachine {
     private var measuredFrom = Instant(nanoseconds: 0)
     private var pausedUntil = Instant(nanoseconds: 0)
 
-    init(_ plan: ConsumePlan, places: [TopicPartition], cluster settings: Cluster.Settings) {
+    package init(_ plan: ConsumePlan, places: [TopicPartition], cluster settings: Cluster.Settings) {
         self.plan = plan
         self.places = places
         cluster = Cluster(settings)
@@ -60,12 +62,12 @@ final class ConsumeLoad: ClientMachine {
         measuredFrom = now
     }
 
-    func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
+    package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         cluster.step(event, at: now)
         return advance(at: now)
     }
 
-    func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
+    package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         if let reply = cluster.receive(frame, on: link, at: now) {
             if let flight = flights.removeValue(forKey: reply.token) {
                 answered(reply, flight, frame, at: now)

@@ -140,36 +140,3 @@ struct BatchTemplate {
         out.storeBytes(of: marks.sequence.bigEndian, toByteOffset: 53, as: Int32.self)
     }
 }
-
-/// What every producer of a run does.
-struct ProducePlan {
-    let topics: [String]
-    let payload: PayloadKind
-    var recordSize = 1024
-    var acks: Int16 = -1
-    var isIdempotent = false
-    var batchBytes = 256 * 1024
-    var lingerMs: Int64 = 5
-    var inFlightMax = 5
-    var codec = Codec.none
-    var keys = 0
-    var stampsTimes = false
-    /// Of one producer; nil: as many as possible.
-    var recordsPerSecond: Double?
-
-    init(topics: [String], payload: PayloadKind) {
-        self.topics = topics
-        self.payload = payload
-    }
-
-    var keyBytes: Int { keys > 0 ? Self.keyDigits : 0 }
-    /// Keys and values: what rates and results count.
-    var bytesPerRecord: Int { recordSize + keyBytes }
-    static let keyDigits = 12
-
-    /// `key-00000042`.
-    static func key(_ number: Int) -> [UInt8] {
-        let digits = String(number)
-        return Array(("key-" + String(repeating: "0", count: max(0, 8 - digits.count)) + digits).utf8)
-    }
-}

@@ -2,8 +2,8 @@ import Glibc
 import Records
 
 /// `.index`, `.timeindex` and `.txnindex` files, checked against the segment beside them.
-struct IndexDump {
-    let dump: Dump
+package struct IndexDump {
+    let dump: DumpReport
     let path: String
 
     /// A batch of the segment, as far as indexes speak of it.
@@ -14,8 +14,13 @@ struct IndexDump {
         let maxTimestamp: Int64
     }
 
-    func run(_ suffix: String) {
-        guard let base = segmentBase(path) else { return dump.problem(path, "the file name is not a base offset") }
+    package init(dump: DumpReport, path: String) {
+        self.dump = dump
+        self.path = path
+    }
+
+    package func run(_ suffix: String, base: Int64?) {
+        guard let base else { return dump.problem(path, "the file name is not a base offset") }
         guard let bytes = readBytes(path) else {
             return dump.problem(path, "cannot be read: \(describe(errno))")
         }

@@ -1,19 +1,19 @@
-import Client
-import Vocabulary
+package import Client
+package import Vocabulary
 import ZooKeeper
 
 /// One session of a znode bench, with nodes of its own: makes them, loads the server, and deletes them.
 ///
 ///     preparing ──► ready ──► running ──► draining ──► cleaning ──► done
-final class ZnodeLoad: ClientMachine {
-    enum Phase { case preparing, ready, running, draining, cleaning, done }
+package final class ZnodeLoad: ClientMachine {
+    package enum Phase { case preparing, ready, running, draining, cleaning, done }
     private enum Purpose { case measured(ZnodeOperation), makeParent, makeNode, deleteNode, deleteParent }
     private struct Flight { let purpose: Purpose; let sentAt: Instant }
 
-    private(set) var phase = Phase.preparing
-    private(set) var client: ZooKeeperClient
+    package private(set) var phase = Phase.preparing
+    package private(set) var client: ZooKeeperClient
     /// By `ZnodeOperation`.
-    private(set) var tallies: [BenchTally]
+    package private(set) var tallies: [BenchTally]
     private let plan: ZnodePlan
     private let parent: String
     /// Of the nodes that are read and written, made once.
@@ -27,7 +27,7 @@ final class ZnodeLoad: ClientMachine {
     private var operationsLeft = Int.max
     private var parentIsThere = false
 
-    init(_ plan: ZnodePlan, index: Int, client settings: ZooKeeperClient.Settings) {
+    package init(_ plan: ZnodePlan, index: Int, client settings: ZooKeeperClient.Settings) {
         self.plan = plan
         parent = "\(plan.root)/client-\(index)"
         let parent = parent
@@ -40,29 +40,29 @@ final class ZnodeLoad: ClientMachine {
     var inFlight: Int { flights.count - landed }
 
     /// Lets it work; `woke` must follow.
-    func start(operations: Int?) {
+    package func start(operations: Int?) {
         operationsLeft = operations ?? .max
         phase = .running
     }
 
     /// Counts from here on.
-    func measure() { tallies = Self.newTallies() }
+    package func measure() { tallies = Self.newTallies() }
 
     /// Begins nothing new; what is in flight still counts.
-    func stop() { if phase == .running { phase = .draining } }
+    package func stop() { if phase == .running { phase = .draining } }
 
     /// Deletes what it made, and ends its session; without a connection only that.
-    func cleanUp() {
+    package func cleanUp() {
         nextNode = 0
         phase = .cleaning
         guard case .connected = client.state else { return client.close() }
     }
 
-    func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
+    package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         advance(client.step(event, at: now), at: now)
     }
 
-    func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
+    package func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect] {
         advance(client.receive(frame, on: link, at: now), at: now)
     }
 

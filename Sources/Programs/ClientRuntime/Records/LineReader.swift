@@ -1,9 +1,9 @@
-import Client
+package import Client
 import Glibc
 import Vocabulary
 
 /// Standard input as records: a line each.
-struct LineReader {
+package struct LineReader {
     private let separator: [UInt8]?
     private let null: [UInt8]?
     private let headers: [RecordToSend.Header]
@@ -12,9 +12,9 @@ struct LineReader {
     private var at = 0
     private(set) var isAtEnd = false
     /// Lines without the separator.
-    private(set) var badLines = 0
+    package private(set) var badLines = 0
 
-    init(separator: [UInt8]?, null: [UInt8]?, headers: [RecordToSend.Header], partition: Int32?) {
+    package init(separator: [UInt8]?, null: [UInt8]?, headers: [RecordToSend.Header], partition: Int32?) {
         self.separator = separator
         self.null = null
         self.headers = headers

@@ -1,7 +1,7 @@
 import Vocabulary
 
 /// Just enough JSON to write: the programs that read us parse it.
-indirect enum JSON: CustomStringConvertible {
+package indirect enum JSON: CustomStringConvertible {
     case null
     case bool(Bool)
     case int(Int64)
@@ -11,7 +11,7 @@ indirect enum JSON: CustomStringConvertible {
     case object([(String, JSON)])
 
     /// On one line.
-    var description: String {
+    package var description: String {
         var text = ""
         write(&text)
         return text
@@ -43,15 +43,12 @@ indirect enum JSON: CustomStringConvertible {
         }
     }
 
-    static func strings(_ values: some Sequence<String>) -> JSON { .array(values.map { .string($0) }) }
-    static func ints(_ values: some Sequence<Int32>) -> JSON { .array(values.map { .int(Int64($0)) }) }
-
     /// Text as it is when the bytes are UTF-8; else nil.
-    static func text(_ bytes: some Collection<UInt8>) -> String? { String(validating: bytes, as: UTF8.self) }
+    package static func text(_ bytes: ArraySlice<UInt8>) -> String? { String(validating: bytes, as: UTF8.self) }
 }
 
 /// Standard base64, for bytes that are no text.
-func base64(_ bytes: some Sequence<UInt8>) -> String {
+package func base64(_ bytes: ArraySlice<UInt8>) -> String {
     let digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".unicodeScalars)
     var text = String.UnicodeScalarView()
     var bits: UInt32 = 0

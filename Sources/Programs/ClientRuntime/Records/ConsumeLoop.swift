@@ -1,0 +1,80 @@
+package import Client
+package import Records
+package import Vocabulary
+
+/// Prints chunks as they come until all is read, the count is reached, the reader is gone, or someone interrupts.
+package final class ConsumeLoop {
+    package struct UnreadableChunk: Error {
+        package let place: TopicPartition
+        package let from: Offset
+        package let cause: RecordError
+    }
+
+    package let driver: SocketDriver<ConsumerClient>
+    package let topic: String
+    private let format: RecordFormat
+    private let countMax: Int
+    package private(set) var printed = 0
+    package private(set) var output = Output()
+    package private(set) var failures: [(place: TopicPartition, error: ClientError)] = []
+    /// Behind the last record that was printed, and of those that somebody took.
+    private var printedUpTo: [Int32: Int64] = [:]
+    /// Partitions that somebody was told of, since they cannot be read.
+    private var troubled: Set<TopicPartition> = []
+    package private(set) var positions: [Int32: Int64] = [:]
+
+    package init(_ client: ConsumerClient, topic: String, format: RecordFormat, countMax: Int?) {
+        driver = SocketDriver([client])
+        self.topic = topic
+        self.format = format
+        self.countMax = countMax ?? .max
+    }
+
+    package func unassign(_ place: TopicPartition) {
+        driver.with(0) { client, _ in client.unassign(place) }
+        (positions[place.partition], printedUpTo[place.partition]) = (nil, nil)
+    }
+
+    package var isStopped: Bool { driver.isInterrupted || printed >= countMax || output.isClosed }
+    package var isFinished: Bool { driver.machines[0].consumer.isFinished }
+
+    /// Prints what is there, and waits for more until `limit`.
+    package func poll(until limit: Instant) throws(UnreadableChunk) {
+        let chunks = driver.with(0) { client, _ in client.takeChunks() }
+        for chunk in chunks where !isStopped { try print(chunk) }
+        output.flush()
+        if !output.isClosed { positions = printedUpTo }
+        failures += driver.with(0) { client, _ in client.takeFailures() }
+        if !isFinished || limit != .distantFuture, !isStopped { driver.turn(until: limit) }
+        sayTrouble()
+    }
+
+    private func sayTrouble() {
+        let found = Set(driver.machines[0].consumer.troubled(forMs: Self.troubleMs, at: now()))
+        for place in found.subtracting(troubled).sorted() { complain("\(place) has no leader, or its leader does not respond; retrying") }
+        troubled = found
+    }
+
+    private static let troubleMs: Int64 = 3000
+
+    /// Writes buffered output and collects the remaining failures.
+    package func flush() {
+        output.flush()
+        failures += driver.with(0) { client, _ in client.takeFailures() }
+    }
+
+    private func print(_ chunk: FetchedChunk) throws(UnreadableChunk) {
+        do throws(RecordError) {
+            try chunk.forEachRecord { record, payload in
+                format.write(record, of: chunk.place, payload, &output)
+                printed += 1
+                printedUpTo[chunk.place.partition] = record.offset.value + 1
+                return printed < countMax && !output.isClosed
+            }
+            if !isStopped { printedUpTo[chunk.place.partition] = chunk.next.value }
+        } catch {
+            output.flush()
+            throw UnreadableChunk(place: chunk.place, from: chunk.from, cause: error)
+        }
+    }
+}

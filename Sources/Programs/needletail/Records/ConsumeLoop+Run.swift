@@ -1,0 +1,87 @@
+import ArgumentParser
+import Client
+import ClientRuntime
+import Records
+import Vocabulary
+
+/// Set-up and error reporting for `consume`.
+extension ConsumeLoop {
+    /// The partitions to read: those wanted, or all. Waits for the topic to be known.
+    func places(_ wanted: [Int32]) throws -> [TopicPartition] {
+        driver.with(0) { client, _ in client.follow([topic]) }
+        let limit = now().adding(milliseconds: driver.machines[0].cluster.settings.requestTimeoutMs)
+        var unknowns = 0
+        var age = 0
+        while true {
+            let cluster = driver.machines[0].cluster
+            if cluster.viewAge != age, let known = cluster.view.topics[topic] {
+                age = cluster.viewAge
+                if known.error == .none, !known.partitions.isEmpty {
+                    return try select(wanted, known.partitions.count)
+                }
+                unknowns += 1
+                // A topic just created may not be known everywhere yet; one that is unknown thrice is not there.
+                if unknowns >= 3 || !known.error.isRetriable { throw missing(known.error) }
+            }
+            if let reason = cluster.unreachable {
+                throw Failure.unavailable("\(reason); is the broker running?")
+            }
+            if driver.isInterrupted { throw ExitCode(130) }
+            guard now() < limit else {
+                throw Failure.unavailable("no response from the broker; is it running?")
+            }
+            driver.turn(until: limit)
+        }
+    }
+
+    private func missing(_ error: ErrorCode) -> ExitCode {
+        Failure.failed(topicProblem(topic, error, nil))
+    }
+
+    private func select(_ wanted: [Int32], _ partitions: Int) throws -> [TopicPartition] {
+        if let bad = wanted.first(where: { $0 < 0 || $0 >= partitions }) {
+            throw Failure.failed(
+                "topic \(topic) has no partition \(bad); valid partitions are 0 to \(partitions - 1)")
+        }
+        let numbers = wanted.isEmpty ? Array(0..<Int32(partitions)) : Set(wanted).sorted()
+        return numbers.map { TopicPartition(topic: topic, partition: $0) }
+    }
+
+    func assign(_ place: TopicPartition, from start: ReadStart, until stop: ReadStop) {
+        driver.with(0) { client, _ in client.assign(place, from: start, until: stop) }
+    }
+
+    func turn(until limit: Instant = .distantFuture) throws {
+        do { try poll(until: limit) } catch {
+            throw Failure.failed(
+                "\(error.place): the records after offset \(error.from) cannot be read: \(error.cause)")
+        }
+    }
+
+    func run() throws {
+        while !isStopped {
+            // What came with the end is still to be taken.
+            let wasFinished = isFinished
+            try turn()
+            if wasFinished { break }
+        }
+        try finish()
+    }
+
+    func finish() throws {
+        flush()
+        for (place, error) in failures { complain("error: \(place): \(explain(error))") }
+        if let problem = output.problem {
+            throw Failure.failed("cannot write to standard output: \(problem)")
+        }
+        if !failures.isEmpty { throw ExitCode.failure }
+    }
+
+    private func explain(_ error: ClientError) -> String {
+        if case .broker(.offsetOutOfRange, _) = error {
+            return
+                "offset out of range; run 'needletail topic describe \(Escape.shellWord(topic))' to see the start and end offsets"
+        }
+        return "\(error)"
+    }
+}

@@ -1,0 +1,69 @@
+import ArgumentParser
+import Client
+import ClientRuntime
+import Vocabulary
+
+/// Set-up, error reporting and the summary of `produce`.
+extension ProduceLoop {
+    private static let placeTimeoutMs: Int64 = 10_000
+
+    /// - Parameter isAcknowledged: whether the broker responds to Produce requests.
+    func run(isAcknowledged: Bool, quiet: Bool) throws {
+        try waitForTopic()
+        do { try sendInput() } catch {
+            switch error {
+            case .unreachable(let reason): throw Failure.unavailable("\(reason); is the broker running?")
+            case .unknownPartition(let partition):
+                complain("error: topic \(topic) has no partition \(partition)")
+                driver.perform(0) { client, now in client.flush(at: now) }
+                throw ExitCode.failure
+            }
+        }
+        try report(isAcknowledged: isAcknowledged, quiet: quiet)
+    }
+
+    private func waitForTopic() throws {
+        driver.with(0) { client, _ in client.follow(topic) }
+        var limit = now().adding(milliseconds: Self.placeTimeoutMs)
+        let lookupLimit = now().adding(milliseconds: driver.machines[0].cluster.settings.requestTimeoutMs)
+        while true {
+            if driver.isResolving, now() < lookupLimit {
+                limit = now().adding(milliseconds: Self.placeTimeoutMs)
+            }
+            let cluster = driver.machines[0].cluster
+            if let topic = cluster.view.topics[topic], topic.error == .none, !topic.partitions.isEmpty {
+                break
+            }
+            if let error = cluster.view.topics[topic]?.error, error != .none, !error.isRetriable {
+                throw Failure.failed("topic \(topic): \(error.name)")
+            }
+            if let reason = cluster.unreachable {
+                throw Failure.unavailable("\(reason); is the broker running?")
+            }
+            if driver.isInterrupted { throw ExitCode(130) }
+            guard now() < limit else {
+                throw cluster.viewAge == 0
+                    ? Failure.unavailable("no response from the broker; is it running?")
+                    : Failure.failed(
+                        "topic \(topic) does not exist; create it: needletail topic create \(Escape.shellWord(topic))"
+                    )
+            }
+            driver.turn(until: limit)
+        }
+    }
+
+    private func report(isAcknowledged: Bool, quiet: Bool) throws {
+        if let (place, error) = firstError { complain("error: \(place): \(error)") }
+        if lines.badLines > 0 {
+            complain("error: \(count(lines.badLines, "line")) without the key separator")
+        }
+        let bad = failed + lines.badLines
+        if !quiet || bad > 0 {
+            let (did, how) = isAcknowledged ? ("delivered", "") : ("sent", ", unacknowledged")
+            let records = count(delivered, "record")
+            complain("\(records) \(did) to \(topic) (\(deliveredBytes) bytes)\(how), \(bad) not \(did)")
+        }
+        if bad > 0 { throw ExitCode.failure }
+        if driver.isInterrupted { throw ExitCode(130) }
+    }
+}
