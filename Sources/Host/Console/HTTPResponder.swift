@@ -1,124 +1,186 @@
-import NIOCore
-import NIOHTTP1
+import CEvent
+import Glibc
 
-/// One HTTP connection's requests, one after the other. Confined to its event loop.
+/// One evhttp connection, which serves one request at a time. Confined to the thread of its `HTTPLoop`.
 ///
-/// A request has ten seconds to arrive, and its answer ten to be taken; between two a connection may be silent for a
-/// minute. Its head is 16 KiB at most, and its body, which nobody reads, 64 KiB.
-final class HTTPResponder: ChannelInboundHandler {
-    typealias InboundIn = HTTPServerRequestPart
-    typealias OutboundOut = HTTPServerResponsePart
+/// evhttp has only inactivity timeouts and does not limit its input buffer, so this type watches both buffers to
+/// enforce deadlines and a memory limit. evhttp owns the connection; every pointer here is invalid after `didClose`.
+final class HTTPResponder {
+    static let headBytesMax = 16 << 10
+    static let bodyBytesMax = 64 << 10
+    /// evhttp leaves the body of any other method unread.
+    private static let methodsWithBody = [
+        EVHTTP_REQ_GET, EVHTTP_REQ_POST, EVHTTP_REQ_PUT, EVHTTP_REQ_PATCH, EVHTTP_REQ_DELETE,
+        EVHTTP_REQ_OPTIONS, EVHTTP_REQ_CONNECT,
+    ]
 
-    private static var busyMax: TimeAmount { .seconds(10) }
-    private static var silentMax: TimeAmount { .seconds(60) }
-    private static var headBytesMax: Int { 16 << 10 }
-    private static var bodyBytesMax: Int { 64 << 10 }
+    private enum Phase { case reading, handling, writing, closing }
 
-    private let connections: HTTPConnections
-    private let respond: HTTPServer.Respond
-    private var request: HTTPRequestHead?
-    private var bodyBytes = 0
-    /// Closes the connection, when it takes too long for what it does now.
-    private var deadline: Scheduled<Void>?
+    private let connection: OpaquePointer
+    private let timeouts: HTTPServer.Timeouts
+    private let onClose: (HTTPResponder) -> Void
+    private var deadline: OpaquePointer?
+    private var watchers: (input: OpaquePointer?, output: OpaquePointer?)
+    private var phase = Phase.reading
+    private var scanner = HTTPHeadScanner()
+    private var pending: (id: Int, request: UnsafeMutablePointer<evhttp_request>)?
+    private var keepsAlive = false
 
-    private init(_ connections: HTTPConnections, _ respond: @escaping HTTPServer.Respond) {
-        self.connections = connections
-        self.respond = respond
-    }
-
-    static func install(
-        on pipeline: ChannelPipeline.SynchronousOperations, _ connections: HTTPConnections,
-        _ respond: @escaping HTTPServer.Respond
-    ) throws {
-        var limits = NIOHTTPDecoderLimitConfiguration()
-        limits.maxHeaderFieldSize = headBytesMax
-        limits.maxHeaderListSize = headBytesMax
-        try pipeline.configureHTTPServerPipeline(
-            withEncoderConfiguration: .init(), withDecoderLimitConfiguration: limits)
-        try pipeline.addHandler(HTTPResponder(connections, respond))
-    }
-
-    func channelActive(context: ChannelHandlerContext) {
-        give(Self.busyMax, context)
-        context.fireChannelActive()
-    }
-
-    func channelInactive(context: ChannelHandlerContext) {
-        deadline?.cancel()
-        context.fireChannelInactive()
-    }
-
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        switch unwrapInboundIn(data) {
-        case .head(let head):
-            request = head
-            bodyBytes = 0
-            give(Self.busyMax, context)
-        case .body(let bytes):
-            bodyBytes += bytes.readableBytes
-            if bodyBytes > Self.bodyBytesMax { context.close(promise: nil) }
-        case .end:
-            guard let request else { return }
-            self.request = nil
-            // It asks on and does not read: all of its answers would be kept for it.
-            guard context.channel.isWritable else { return context.close(promise: nil) }
-            deadline?.cancel()  // The time that the answer takes is ours.
-            connections.asked(context.channel)
-            answer(context, request)
-        }
-    }
-
-    func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
-
-    private func give(_ time: TimeAmount, _ context: ChannelHandlerContext) {
-        deadline?.cancel()
-        let channel = context.channel
-        deadline = context.eventLoop.scheduleTask(in: time) { channel.close(promise: nil) }
-    }
-
-    // MARK: - Answers
-
-    private func answer(_ context: ChannelHandlerContext, _ request: HTTPRequestHead) {
-        let isPost = request.method == .POST
-        guard isPost || request.method == .GET || request.method == .HEAD else {
-            return write(context, request, .text(405, "Method not allowed. Use GET, HEAD or POST."))
-        }
-        guard !isPost || request.headers.contains(name: "x-needletail-admin") else {
-            return write(context, request, .text(403, "A POST needs the header x-needletail-admin."))
-        }
-        let parts = request.uri.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
-        let path = String(parts[0].prefix { $0 != "#" })
-        let asked = HTTPServer.Request(isPost: isPost, path: path, query: parts.count > 1 ? String(parts[1]) : "")
-        let loop = context.eventLoop
-        let bound = NIOLoopBound((self, context), eventLoop: loop)
-        respond(asked) { answer in
-            loop.execute {
-                let (handler, context) = bound.value
-                guard context.channel.isActive else { return }
-                handler.write(context, request, answer ?? .text(404, "Not found. Try GET /metrics, /health or /ready."))
-            }
-        }
-    }
-
-    private func write(
-        _ context: ChannelHandlerContext, _ request: HTTPRequestHead, _ answer: HTTPServer.Answer
+    /// The caller must retain the responder until `onClose` is called.
+    init(
+        _ connection: OpaquePointer, _ timeouts: HTTPServer.Timeouts,
+        onClose: @escaping (HTTPResponder) -> Void
     ) {
-        let body = context.channel.allocator.buffer(string: answer.body)
-        var headers = HTTPHeaders()
-        headers.add(name: "content-type", value: answer.contentType)
-        headers.add(name: "content-length", value: "\(body.readableBytes)")
-        headers.add(name: "x-content-type-options", value: "nosniff")
-        if !request.isKeepAlive { headers.add(name: "connection", value: "close") }
-        if answer.status == 405 { headers.add(name: "allow", value: "GET, HEAD, POST") }
-        let head = HTTPResponseHead(
-            version: request.version, status: HTTPResponseStatus(statusCode: answer.status), headers: headers)
-        context.write(wrapOutboundOut(.head(head)), promise: nil)
-        if request.method != .HEAD { context.write(wrapOutboundOut(.body(.byteBuffer(body))), promise: nil) }
-        give(Self.busyMax, context)
-        let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
-        context.writeAndFlush(wrapOutboundOut(.end(nil))).whenSuccess {
-            let (handler, context) = bound.value
-            if request.isKeepAlive { handler.give(Self.silentMax, context) } else { context.close(promise: nil) }
+        self.connection = connection
+        self.timeouts = timeouts
+        self.onClose = onClose
+        let context = Unmanaged.passUnretained(self).toOpaque()
+        let base = evhttp_connection_get_base(connection)
+        deadline = event_new(
+            base, -1, 0, { evhttp_connection_free(HTTPResponder.from($2).connection) }, context)!
+        watchers = (
+            evbuffer_add_cb(input, { HTTPResponder.from($2).didRead($1!.pointee.n_added) }, context)!,
+            evbuffer_add_cb(output, { HTTPResponder.from($2).outputChanged($1!.pointee) }, context)!
+        )
+        evhttp_connection_set_closecb(connection, { HTTPResponder.from($1).didClose() }, context)
+        setDeadline(timeouts.transferMs)
+    }
+
+    private var stream: OpaquePointer { evhttp_connection_get_bufferevent(connection) }
+    private var input: OpaquePointer { bufferevent_get_input(stream) }
+    private var output: OpaquePointer { bufferevent_get_output(stream) }
+
+    private static func from(_ context: UnsafeMutableRawPointer?) -> HTTPResponder {
+        Unmanaged.fromOpaque(context!).takeUnretainedValue()
+    }
+
+    // MARK: - Requests and responses
+
+    var pendingRequestID: Int? { pending?.id }
+
+    func owns(_ request: UnsafeMutablePointer<evhttp_request>) -> Bool { request.pointee.evcon == connection }
+
+    /// - Returns: the request to handle, or nil if it was rejected.
+    func receive(_ request: UnsafeMutablePointer<evhttp_request>, id: Int) -> HTTPServer.Request? {
+        guard phase == .reading else { return nil }
+        phase = .handling
+        pending = (id, request)
+        event_del(deadline)  // The handler's time does not count against the client.
+
+        let method = request.pointee.type
+        let isPost = method == EVHTTP_REQ_POST
+        let headers = headers(of: request)
+        let isChunked = request.pointee.chunked != 0 && Self.methodsWithBody.contains(method)
+        guard scanner.isValid,
+            headers.hasValidFraming(
+                bodyBytes: request.pointee.body_size, isChunked: isChunked)
+        else {
+            send(.text(400, "Invalid request body framing. Check Content-Length and Transfer-Encoding."))
+            return nil
         }
+        // evhttp accepts malformed chunks, so the bytes after a chunked body cannot be trusted to start a request.
+        keepsAlive = !isChunked && headers.keepsAlive(byDefault: request.pointee.minor > 0)
+        if !isPost, method != EVHTTP_REQ_GET, method != EVHTTP_REQ_HEAD {
+            send(.text(405, "Method not allowed. Use GET, HEAD or POST."))
+            return nil
+        }
+        if isPost, headers["x-needletail-admin"].isEmpty {
+            send(.text(403, "A POST needs the header x-needletail-admin."))
+            return nil
+        }
+        let target = String(cString: request.pointee.uri)
+        let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
+        let path = String(parts[0].prefix { $0 != "#" })
+        return HTTPServer.Request(isPost: isPost, path: path, query: parts.count > 1 ? String(parts[1]) : "")
+    }
+
+    /// Responds to the pending request.
+    func send(_ answer: HTTPServer.Answer) {
+        guard phase == .handling, let request = pending.take()?.request else { return }
+        phase = .writing
+        setDeadline(timeouts.transferMs)
+        // evhttp derives keep-alive from these. Make it agree with `keepsAlive`.
+        request.pointee.flags &= ~EVHTTP_PROXY_REQUEST
+        evhttp_clear_headers(request.pointee.input_headers)
+        if keepsAlive { evhttp_add_header(request.pointee.input_headers, "connection", "keep-alive") }
+
+        let headers = request.pointee.output_headers
+        evhttp_add_header(headers, "content-type", answer.contentType)
+        evhttp_add_header(headers, "content-length", "\(answer.body.utf8.count)")
+        evhttp_add_header(headers, "x-content-type-options", "nosniff")
+        if !keepsAlive { evhttp_add_header(headers, "connection", "close") }
+        if answer.status == 405 { evhttp_add_header(headers, "allow", "GET, HEAD, POST") }
+        if request.pointee.type != EVHTTP_REQ_HEAD {
+            evbuffer_add(request.pointee.output_buffer, answer.body, answer.body.utf8.count)
+        }
+        evhttp_send_reply(request, Int32(answer.status), nil, nil)
+        // Reading while writing would buffer pipelined requests, and drop the response on a half-close.
+        bufferevent_disable(stream, Int16(EV_READ))
+    }
+
+    private func headers(of request: UnsafeMutablePointer<evhttp_request>) -> HTTPHeaders {
+        var headers = HTTPHeaders()
+        var next = request.pointee.input_headers.pointee.tqh_first
+        for _ in 0..<scanner.fieldCount {  // evhttp may append trailers to the same list.
+            guard let field = next?.pointee else { break }
+            headers.add(name: String(cString: field.key), value: String(cString: field.value))
+            next = field.next.tqe_next
+        }
+        return headers
+    }
+
+    // MARK: - Buffers
+
+    /// Inspects the last `count` bytes of the input before evhttp parses them.
+    private func didRead(_ count: Int) {
+        let length = evbuffer_get_length(input)
+        guard length <= Self.headBytesMax + Self.bodyBytesMax else { return close() }
+        guard count > 0, phase == .reading, !scanner.isComplete else { return }
+        let bytes = UnsafeBufferPointer(start: evbuffer_pullup(input, -1)!, count: length)
+        evbuffer_drain(input, scanner.scan(bytes.suffix(count)))
+        if scanner.isComplete { setDeadline(timeouts.transferMs) }
+        // evhttp has no call to fail a partial request. It responds to this invalid line with 400.
+        if scanner.isMalformed { evbuffer_prepend(input, "?\r\n", 3) }
+    }
+
+    private func outputChanged(_ change: evbuffer_cb_info) {
+        let length = evbuffer_get_length(output)
+        if phase == .reading, change.n_added > 0 {
+            // evhttp is responding on its own, and has just added the status line.
+            let bytes = UnsafeBufferPointer(start: evbuffer_pullup(output, -1)!, count: length)
+            let line = String(decoding: bytes.suffix(change.n_added), as: UTF8.self)
+            switch line.split(separator: " ").dropFirst().first {
+            case "100": break
+            case "413": close()  // An oversized body gets no response.
+            default: phase = .writing  // Then close, which evhttp does not do after a malformed CONNECT.
+            }
+        } else if phase == .writing, length == 0 {
+            guard keepsAlive else { return close() }
+            (phase, scanner, keepsAlive) = (.reading, HTTPHeadScanner(), false)
+            setDeadline(timeouts.idleMs)
+            didRead(evbuffer_get_length(input))
+        }
+    }
+
+    // MARK: - Closing
+
+    /// Closes later in this loop iteration, because evhttp may be using the connection further up the stack.
+    func close() {
+        phase = .closing
+        event_active(deadline, EV_TIMEOUT, 0)
+    }
+
+    private func setDeadline(_ milliseconds: Int) {
+        var delay = timeval(tv_sec: milliseconds / 1000, tv_usec: milliseconds % 1000 * 1000)
+        event_add(deadline, &delay)
+    }
+
+    private func didClose() {
+        // After a socket error evhttp detaches a pending request and leaves it to us. Otherwise it frees it.
+        if let request = pending.take()?.request, !owns(request) { evhttp_request_free(request) }
+        evbuffer_remove_cb_entry(input, watchers.input)
+        evbuffer_remove_cb_entry(output, watchers.output)
+        event_free(deadline)
+        onClose(self)
     }
 }

@@ -1,0 +1,74 @@
+/// Finds the end of a request head and checks its syntax (RFC 9112, sections 2 to 5).
+///
+/// evhttp truncates a line at NUL and accepts bare LF, folded lines and spaces in field names. A proxy could frame
+/// such a request differently, and most of it is no longer visible after parsing.
+struct HTTPHeadScanner {
+    private static let fieldsMax = 256
+    private static let tokenSymbols = Array("!#$%&'*+-.^_`|~".utf8)
+
+    /// Limited by evhttp, which rejects an oversized head.
+    private var line: [UInt8] = []
+    private var lineCount = 0
+    private(set) var isMalformed = false
+    private(set) var isComplete = false
+
+    var isValid: Bool { isComplete && !isMalformed }
+    var fieldCount: Int { max(0, lineCount - 1) }
+
+    /// Consumes bytes up to the end of the head, or up to the first error.
+    /// - Returns: how many of them belong to empty lines before the request line, which a server should ignore.
+    mutating func scan(_ bytes: some Sequence<UInt8>) -> Int {
+        var skipped = 0
+        for byte in bytes {
+            if lineCount == 0, line.isEmpty, byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") {
+                skipped += 1
+            } else if byte == UInt8(ascii: "\n") {
+                endLine()
+            } else {
+                // Checked at once, because a TLS handshake may never contain a line feed.
+                isMalformed = Self.isControl(byte) && byte != UInt8(ascii: "\r")
+                line.append(byte)
+            }
+            if isMalformed { isComplete = true }
+            if isComplete { break }
+        }
+        return skipped
+    }
+
+    private mutating func endLine() {
+        if line.last == UInt8(ascii: "\r") { line.removeLast() } else { isMalformed = true }
+        isComplete = line.isEmpty
+        if isComplete { return }
+        if line.contains(UInt8(ascii: "\r")) || !(lineCount == 0 ? isRequestLine : isFieldLine) {
+            isMalformed = true
+        }
+        lineCount += 1
+        line.removeAll(keepingCapacity: true)
+    }
+
+    private var isRequestLine: Bool {
+        let words = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
+        guard words.count == 3, Self.isToken(words[0]), !words[1].isEmpty else { return false }
+        guard words[1].allSatisfy({ $0 > 0x20 && $0 < 0x7f }) else { return false }
+        return words[2].elementsEqual("HTTP/1.1".utf8) || words[2].elementsEqual("HTTP/1.0".utf8)
+    }
+
+    private var isFieldLine: Bool {
+        guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { return false }
+        return fieldCount < Self.fieldsMax && Self.isToken(line[..<colon])
+    }
+
+    private static func isControl(_ byte: UInt8) -> Bool {
+        byte < 0x20 ? byte != UInt8(ascii: "\t") : byte == 0x7f
+    }
+
+    private static func isToken(_ bytes: ArraySlice<UInt8>) -> Bool {
+        for byte in bytes {
+            switch Unicode.Scalar(byte) {
+            case "a"..."z", "A"..."Z", "0"..."9": break
+            default: if !tokenSymbols.contains(byte) { return false }
+            }
+        }
+        return !bytes.isEmpty
+    }
+}

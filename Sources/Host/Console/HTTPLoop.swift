@@ -1,0 +1,132 @@
+import CEvent
+import Glibc
+
+/// The HTTP server's libevent loop, listener and connections. Confined to one thread: other threads post to the
+/// mailbox, and never hold a libevent pointer.
+final class HTTPLoop {
+    enum Message: Sendable {
+        case response(requestID: Int, HTTPServer.Answer)
+        case stop
+    }
+
+    private static let connectionsMax = 64
+
+    private let base: OpaquePointer
+    private let http: OpaquePointer
+    private let listener: OpaquePointer
+    private let mailbox: Mailbox<Message>
+    private let timeouts: HTTPServer.Timeouts
+    private let respond: HTTPServer.Respond
+    /// In eviction order: by the time of the last complete request, or of the accept if there was none.
+    private var connections: [HTTPResponder] = []
+    /// The bufferevent between `accept` and `adopt`.
+    private var accepted: OpaquePointer?
+    private var lastRequestID = 0
+
+    init(
+        _ descriptor: Int32, _ mailbox: Mailbox<Message>, _ timeouts: HTTPServer.Timeouts,
+        _ respond: @escaping HTTPServer.Respond
+    ) {
+        var on: Int32 = 1  // Accepted sockets inherit the option.
+        setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
+        guard let base = event_base_new(), let http = evhttp_new(base),
+            let socket = evhttp_accept_socket_with_handle(http, descriptor)
+        else { fatalError("Cannot start the HTTP server: \(String(cString: strerror(errno)))") }
+        self.base = base
+        self.http = http
+        self.listener = evhttp_bound_socket_get_listener(socket)
+        self.mailbox = mailbox
+        self.timeouts = timeouts
+        self.respond = respond
+        evhttp_set_max_headers_size(http, HTTPResponder.headBytesMax)
+        evhttp_set_max_body_size(http, HTTPResponder.bodyBytesMax)
+        evhttp_set_allowed_methods(http, .max)  // Otherwise evhttp responds with 501 instead of our 405.
+    }
+
+    /// Serves until `.stop` arrives, then frees everything. Call it once.
+    func run() {
+        var signals = sigset_t()  // libevent writes without MSG_NOSIGNAL.
+        sigaddset(&signals, SIGPIPE)
+        pthread_sigmask(SIG_BLOCK, &signals, nil)
+
+        evhttp_set_bevcb(http, { HTTPLoop.from($1).accept() }, context)
+        evhttp_set_gencb(http, { HTTPLoop.from($1).dispatch($0!) }, context)
+        evconnlistener_set_error_cb(listener) { listener, _ in HTTPLoop.pause(listener) }
+        let onMessage: event_callback_fn = { HTTPLoop.from($2).drainMailbox() }
+        let wakeup = event_new(base, mailbox.descriptor, Int16(EV_READ | EV_PERSIST), onMessage, context)!
+        guard event_add(wakeup, nil) == 0, event_base_dispatch(base) == 0 else {
+            fatalError("The HTTP event loop failed: \(String(cString: strerror(errno)))")
+        }
+        event_free(wakeup)
+        evhttp_free(http)
+        event_base_free(base)
+    }
+
+    private var context: UnsafeMutableRawPointer { Unmanaged.passUnretained(self).toOpaque() }
+
+    private static func from(_ context: UnsafeMutableRawPointer?) -> HTTPLoop {
+        Unmanaged.fromOpaque(context!).takeUnretainedValue()
+    }
+
+    // MARK: - Connections
+
+    /// After an error such as EMFILE the listener stays readable, so retrying at once would spin.
+    private static func pause(_ listener: OpaquePointer?) {
+        evconnlistener_disable(listener)
+        var delay = timeval(tv_sec: 0, tv_usec: 100_000)
+        event_base_once(
+            evconnlistener_get_base(listener), -1, Int16(EV_TIMEOUT),
+            { evconnlistener_enable(OpaquePointer($2)) }, UnsafeMutableRawPointer(listener), &delay)
+    }
+
+    /// evhttp 2.1 reports a new connection only by requesting a bufferevent for it. `adopt` runs later in the same
+    /// loop iteration, before the first read. Until then the listener is off, or it would accept its whole backlog.
+    private func accept() -> OpaquePointer? {
+        accepted = bufferevent_socket_new(base, -1, Int32(BEV_OPT_CLOSE_ON_FREE.rawValue))!
+        bufferevent_incref(accepted)
+        evconnlistener_disable(listener)
+        event_base_once(base, -1, Int16(EV_TIMEOUT), { HTTPLoop.from($2).adopt() }, context, nil)
+        return accepted
+    }
+
+    private func adopt() {
+        guard let stream = accepted.take() else { return }
+        defer { bufferevent_decref(stream) }
+        evconnlistener_enable(listener)
+        // Undocumented: the callback argument is the evhttp_connection, or nil if evhttp failed to set it up.
+        var argument: UnsafeMutableRawPointer?
+        bufferevent_getcb(stream, nil, nil, nil, &argument)
+        guard let connection = OpaquePointer(argument) else { return }
+        precondition(evhttp_connection_get_bufferevent(connection) == stream, "Unsupported libevent version.")
+        let responder = HTTPResponder(connection, timeouts) { [unowned self] closed in
+            connections.removeAll { $0 === closed }
+        }
+        connections.append(responder)
+        if connections.count > Self.connectionsMax { connections[0].close() }
+    }
+
+    // MARK: - Requests
+
+    private func dispatch(_ request: UnsafeMutablePointer<evhttp_request>) {
+        guard let index = connections.firstIndex(where: { $0.owns(request) }) else { return }
+        let responder = connections.remove(at: index)
+        connections.append(responder)
+        lastRequestID += 1
+        guard let valid = responder.receive(request, id: lastRequestID) else { return }
+        respond(valid) { [mailbox, lastRequestID] answer in
+            let answer = answer ?? .text(404, "Not found. Try GET /metrics, /health or /ready.")
+            mailbox.post(.response(requestID: lastRequestID, answer))
+        }
+    }
+
+    private func drainMailbox() {
+        var messages: [Message] = []
+        mailbox.drain(into: &messages)
+        for message in messages {
+            switch message {
+            case .response(let id, let answer): connections.first { $0.pendingRequestID == id }?.send(answer)
+            case .stop: event_base_loopexit(base, nil)  // Finishes this iteration, including any `adopt`.
+            }
+        }
+    }
+}
