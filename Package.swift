@@ -1,108 +1,129 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// The floors of the house, lowest first, and the rooms on them. A room lies in `Sources/<floor>/<room>`, or in `Sources/<floor>`
-// where it has the floor to itself.
+// Modules by layer, lowest first. A module is in `Sources/<layer>/<module>`, or in `Sources/<layer>` if it is the layer's only one.
 //
-// A room may import only what its row names, of its own floor or a lower one: CI builds with
-// `--explicit-target-dependency-import-check error`, and a row that names a higher floor stops the build here.
-// `ROOMS=Records,CommitLog swift test` builds and tests only those rooms and what they stand on.
+// A module may import only what its row lists, from its own layer or a lower one. CI checks the first with
+// `--explicit-target-dependency-import-check error`, and this manifest checks the second.
+// `MODULES=Records,CommitLog swift test` builds and tests only those modules and their dependencies.
 
-enum Floor: String, CaseIterable {
+enum Layer: String, CaseIterable {
     case base = "Base", protocols = "Protocol", storage = "Storage", machines = "Machines", client = "Client", broker = "Broker"
     case host = "Host", simulation = "Simulation", programs = "Programs"
 
     var height: Int { Self.allCases.firstIndex(of: self)! }
 }
 
-enum Kind { case room, c, cxx(links: String), system(pkgConfig: String, apt: String), program }
+enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: String), program }
 
-struct Room {
-    let floor: Floor
-    let name: String
-    var kind = Kind.room
-    var uses: [String] = []
-    var packages: [String] = []
-    var exclude: [String] = []
+/// The optimizer takes three quarters of a module's compile time in a release build. See docs/contributing.md.
+enum Optimization {
+    /// For code that runs per record, batch or request.
+    case speed
+    /// For the control plane.
+    case size
+    /// For code that runs once per command.
+    case off
 
-    var path: String { rooms.count { $0.floor == floor } == 1 ? "Sources/\(name)" : "Sources/\(floor.rawValue)/\(name)" }
-}
-
-let rooms: [Room] = [
-    Room(floor: .base, name: "Vocabulary"),
-    Room(floor: .base, name: "CChecksums", kind: .c),
-    Room(floor: .base, name: "CLinux", kind: .c),
-    Room(floor: .base, name: "CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
-    Room(floor: .base, name: "Ports"),
-
-    Room(floor: .protocols, name: "CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
-    Room(floor: .protocols, name: "CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
-    Room(floor: .protocols, name: "CZstd", kind: .system(pkgConfig: "libzstd", apt: "libzstd-dev")),
-    Room(floor: .protocols, name: "CSnappy", kind: .system(pkgConfig: "snappy", apt: "libsnappy-dev")),
-    Room(floor: .protocols, name: "Wire", uses: ["Vocabulary"]),
-    Room(floor: .protocols, name: "ZooKeeper", uses: ["Vocabulary", "Wire"]),
-    Room(floor: .protocols, name: "Messages", uses: ["Vocabulary", "Wire"], exclude: ["Schemas"]),
-    Room(floor: .protocols, name: "Records", uses: ["Vocabulary", "Wire", "CChecksums", "CZlib", "CLZ4", "CZstd", "CSnappy"]),
-
-    Room(floor: .storage, name: "SimulatedDisk", uses: ["Vocabulary", "Ports"]),
-    Room(floor: .storage, name: "Journal", uses: ["Vocabulary", "Records", "Ports"]),
-    Room(floor: .storage, name: "CommitLog", uses: ["Vocabulary", "CChecksums", "Wire", "Records", "Ports", "Journal"]),
-
-    Room(floor: .machines, name: "Consensus", uses: ["Vocabulary"], exclude: ["README.md"]),
-    Room(floor: .machines, name: "Coordination", uses: ["Vocabulary"], packages: ["HashTreeCollections"], exclude: ["README.md"]),
-    Room(floor: .machines, name: "Metadata", uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
-    Room(floor: .machines, name: "CRegex", kind: .cxx(links: "re2")),
-    Room(floor: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "CRegex"], packages: ["HeapModule"]),
-    Room(floor: .machines, name: "Groups", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
-    Room(floor: .machines, name: "Transactions", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
-
-    Room(floor: .client, name: "Client", uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper"],
-         exclude: ["README.md"]),
-
-    Room(floor: .broker, name: "Partitions", uses: ["Vocabulary", "Metadata", "Ports", "Records", "Journal", "CommitLog"],
-         packages: ["HashTreeCollections"]),
-    Room(floor: .broker, name: "Loops", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Ports", "CommitLog", "Partitions"]),
-    Room(floor: .broker, name: "Quorum", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
-                                "CommitLog", "Partitions", "Loops"],
-         packages: ["HashTreeCollections", "DequeModule"]),
-    Room(floor: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
-         packages: ["HashTreeCollections"]),
-    Room(floor: .broker, name: "Serving", uses: ["Vocabulary", "Metadata", "Coordinators", "Groups", "Transactions", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Client", "Partitions",
-                                 "Loops"],
-         packages: ["HashTreeCollections"]),
-    Room(floor: .broker, name: "Upkeep", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Partitions", "Loops",
-                                "Serving"],
-         packages: ["HashTreeCollections"]),
-    Room(floor: .broker, name: "Broker", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Ports", "Journal", "CommitLog", "Partitions", "Loops", "Quorum",
-                                "Znodes", "Serving", "Upkeep"]),
-
-    Room(floor: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Metadata", "Messages", "Ports", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep",
-                             "Broker"],
-         packages: ["NIOCore", "NIOPosix", "NIOHTTP1", "Logging"], exclude: ["README.md"]),
-
-    Room(floor: .simulation, name: "Simulation", uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep", "Broker", "Wire", "Messages",
-                                    "ZooKeeper", "Consensus", "Coordination", "Metadata"],
-         packages: ["HashTreeCollections"], exclude: ["README.md"]),
-
-    Room(floor: .programs, name: "simulate", kind: .program, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
-    Room(floor: .programs, name: "needletail", kind: .program,
-         uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Loops", "Quorum", "Broker", "Host"],
-         packages: ["ArgumentParser", "Logging", "Histogram"]),
-    Room(floor: .programs, name: "SchemaGenerator", uses: []),
-    Room(floor: .programs, name: "schemagen", kind: .program, uses: ["SchemaGenerator"]),
-]
-
-for room in rooms {
-    for name in room.uses {
-        guard let used = rooms.first(where: { $0.name == name }) else { fatalError("\(room.name) uses \(name), which is no room") }
-        guard used.floor.height <= room.floor.height else {
-            fatalError("\(room.name) stands on the floor \(room.floor.rawValue) and may not use \(name), which is higher up")
+    var flags: [String] {
+        switch self {
+        case .speed: []
+        case .size: ["-Osize"]
+        case .off: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
     }
 }
 
-/// Test targets: `<Room>Tests` stands on what its row names and on the packages of its room.
+struct Module {
+    let layer: Layer
+    let name: String
+    var kind = Kind.library
+    var optimization = Optimization.speed
+    var uses: [String] = []
+    var packages: [String] = []
+    var exclude: [String] = []
+
+    var path: String { modules.count { $0.layer == layer } == 1 ? "Sources/\(name)" : "Sources/\(layer.rawValue)/\(name)" }
+}
+
+let modules: [Module] = [
+    Module(layer: .base, name: "Vocabulary"),
+    Module(layer: .base, name: "CChecksums", kind: .c),
+    Module(layer: .base, name: "CLinux", kind: .c),
+    Module(layer: .base, name: "CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
+    Module(layer: .base, name: "CEvent", kind: .system(pkgConfig: "libevent_extra", apt: "libevent-dev")),
+    Module(layer: .base, name: "Ports"),
+
+    Module(layer: .protocols, name: "CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
+    Module(layer: .protocols, name: "CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
+    Module(layer: .protocols, name: "CZstd", kind: .system(pkgConfig: "libzstd", apt: "libzstd-dev")),
+    Module(layer: .protocols, name: "CSnappy", kind: .system(pkgConfig: "snappy", apt: "libsnappy-dev")),
+    Module(layer: .protocols, name: "Wire", uses: ["Vocabulary"]),
+    Module(layer: .protocols, name: "ZooKeeper", uses: ["Vocabulary", "Wire"]),
+    Module(layer: .protocols, name: "Messages", uses: ["Vocabulary", "Wire"], exclude: ["Schemas"]),
+    Module(layer: .protocols, name: "UnusedMessages", optimization: .off, uses: ["Vocabulary", "Wire", "Messages"]),
+    Module(layer: .protocols, name: "Records", uses: ["Vocabulary", "Wire", "CChecksums", "CZlib", "CLZ4", "CZstd", "CSnappy"]),
+
+    Module(layer: .storage, name: "SimulatedDisk", uses: ["Vocabulary", "Ports"]),
+    Module(layer: .storage, name: "Journal", uses: ["Vocabulary", "Records", "Ports"]),
+    Module(layer: .storage, name: "CommitLog", uses: ["Vocabulary", "CChecksums", "Wire", "Records", "Ports", "Journal"]),
+
+    Module(layer: .machines, name: "Consensus", uses: ["Vocabulary"]),
+    Module(layer: .machines, name: "Coordination", uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
+    Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "CRegex"], packages: ["HeapModule"]),
+    Module(layer: .machines, name: "Groups", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "Transactions", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
+
+    Module(layer: .client, name: "Client", uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper"]),
+
+    Module(layer: .broker, name: "Partitions", uses: ["Vocabulary", "Metadata", "Ports", "Records", "Journal", "CommitLog"],
+         packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "Loops", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Ports", "CommitLog", "Partitions"]),
+    Module(layer: .broker, name: "Quorum", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
+                                "CommitLog", "Partitions", "Loops"],
+         packages: ["HashTreeCollections", "DequeModule"]),
+    Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
+         packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "Serving", uses: ["Vocabulary", "Metadata", "Coordinators", "Groups", "Transactions", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Client", "Partitions",
+                                 "Loops"],
+         packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "Upkeep", optimization: .size, uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Partitions", "Loops",
+                                "Serving"],
+         packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "Broker", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Ports", "Journal", "CommitLog", "Partitions", "Loops", "Quorum",
+                                "Znodes", "Serving", "Upkeep"]),
+
+    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "CEvent", "Metadata", "Messages", "Ports", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep",
+                             "Broker"],
+         packages: ["Logging"]),
+
+    Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep", "Broker", "Wire", "Messages",
+                                    "ZooKeeper", "Consensus", "Coordination", "Metadata"],
+         packages: ["HashTreeCollections"]),
+
+    Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
+    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Host"],
+         packages: ["Histogram"]),
+    Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
+         uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
+                "Metadata", "Loops", "Quorum", "Broker", "Host", "ClientRuntime"],
+         packages: ["ArgumentParser", "Logging"]),
+    Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
+    Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
+]
+
+for module in modules {
+    for name in module.uses {
+        guard let used = modules.first(where: { $0.name == name }) else { fatalError("\(module.name) uses \(name), which is not a module") }
+        guard used.layer.height <= module.layer.height else {
+            fatalError("\(module.name) is in layer \(module.layer.rawValue) and may not use \(name) from a higher layer")
+        }
+    }
+}
+
+/// Test targets: `<Module>Tests` depends on what its row lists and on the packages of its module.
 let tests: [(name: String, uses: [String])] = [
     ("VocabularyTests", ["Vocabulary"]),
     ("ConsensusTests", ["Consensus", "Vocabulary"]),
@@ -111,8 +132,8 @@ let tests: [(name: String, uses: [String])] = [
     ("MetadataTests", ["Metadata", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
-    ("WireTests", ["Wire", "Messages", "Vocabulary"]),
-    ("GoldenTests", ["Messages", "Wire", "Records", "Vocabulary", "CChecksums"]),
+    ("WireTests", ["Wire", "Messages", "UnusedMessages", "Vocabulary"]),
+    ("GoldenTests", ["Messages", "UnusedMessages", "Wire", "Records", "Vocabulary", "CChecksums"]),
     ("SchemaGeneratorTests", ["SchemaGenerator"]),
     ("RecordsTests", ["Records", "Wire", "CChecksums", "Vocabulary"]),
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
@@ -124,18 +145,16 @@ let tests: [(name: String, uses: [String])] = [
     ("HostTests", ["Host", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Serving", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
 
-/// Folders of data that tests read where they lie.
+/// Directories of data that tests read in place.
 let data = [
     "ConsensusTests": "Transcripts", "CoordinationTests": "Golden", "GoldenTests": "Golden", "ZooKeeperTests": "Golden",
 ]
 
 let products: [String: (package: String, dependency: Package.Dependency)] = {
     let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
-    let nio = Package.Dependency.package(url: "https://github.com/apple/swift-nio", from: "2.101.2")
     return [
         "HashTreeCollections": ("swift-collections", collections), "DequeModule": ("swift-collections", collections),
         "HeapModule": ("swift-collections", collections),
-        "NIOCore": ("swift-nio", nio), "NIOPosix": ("swift-nio", nio), "NIOHTTP1": ("swift-nio", nio),
         "Logging": ("swift-log", .package(url: "https://github.com/apple/swift-log", from: "1.16.2")),
         "ArgumentParser": (
             "swift-argument-parser",
@@ -149,15 +168,24 @@ let products: [String: (package: String, dependency: Package.Dependency)] = {
 }()
 
 let wanted: Set<String> = {
-    guard let list = Context.environment["ROOMS"] else { return Set(rooms.map(\.name)) }
+    guard let list = Context.environment["MODULES"] ?? Context.environment["ROOMS"] else { return Set(modules.map(\.name)) }
     var open = list.split(separator: ",").map(String.init)
     open += tests.filter { list.split(separator: ",").contains($0.name.dropLast(5)) }.flatMap(\.uses)
     var closure: Set<String> = []
     while let name = open.popLast() {
-        if closure.insert(name).inserted { open += rooms.first { $0.name == name }?.uses ?? [] }
+        if closure.insert(name).inserted { open += modules.first { $0.name == name }?.uses ?? [] }
     }
     return closure
 }()
+
+/// Planted bugs, which the simulator must find.
+let canaries: [SwiftSetting] =
+    switch Context.environment["CANARIES"]?.lowercased() ?? "" {
+    case "": [.define("CANARIES", .when(configuration: .debug))]
+    case "1", "true", "yes", "on": [.define("CANARIES")]
+    case "0", "false", "no", "off": []
+    default: fatalError("Set CANARIES to 1 (compile the planted bugs in) or 0 (leave them out).")
+    }
 
 let swiftSettings: [SwiftSetting] = [
     .swiftLanguageMode(.v6), .treatAllWarnings(as: .error),
@@ -165,32 +193,35 @@ let swiftSettings: [SwiftSetting] = [
     .enableUpcomingFeature("InternalImportsByDefault"),
     // A tenth of a busy broker's time goes into these checks; debug builds, and so all tests, keep them.
     .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
-]
-    // Planted bugs, which tests must find, are in debug builds, and in a release build of the simulator that asks for them.
-    + [Context.environment["CANARIES"] == nil ? .define("CANARIES", .when(configuration: .debug)) : .define("CANARIES")]
+    // Enough for backtraces and profiles. SwiftPM appends `-g` to the driver's flags, so this goes to the frontend.
+    .unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release)),
+] + canaries
 
-@MainActor func target(_ room: Room) -> Target {
+@MainActor func target(_ module: Module) -> Target {
     let dependencies: [Target.Dependency] =
-        room.uses.map { .target(name: $0) }
-        + room.packages.map { .product(name: $0, package: products[$0]!.package) }
-    switch room.kind {
-    case .c: return .target(name: room.name, path: room.path)
+        module.uses.map { .target(name: $0) }
+        + module.packages.map { .product(name: $0, package: products[$0]!.package) }
+    let swiftSettings = swiftSettings + [.unsafeFlags(module.optimization.flags, .when(configuration: .release))]
+    switch module.kind {
+    case .c: return .target(name: module.name, path: module.path)
     case .cxx(let library):
-        return .target(name: room.name, path: room.path, linkerSettings: [.linkedLibrary(library), .linkedLibrary("stdc++")])
+        return .target(name: module.name, path: module.path, linkerSettings: [.linkedLibrary(library), .linkedLibrary("stdc++")])
     case .system(let pkgConfig, let apt):
-        return .systemLibrary(name: room.name, path: room.path, pkgConfig: pkgConfig, providers: [.apt([apt])])
-    case .room:
+        return .systemLibrary(name: module.name, path: module.path, pkgConfig: pkgConfig, providers: [.apt([apt])])
+    case .library:
         return .target(
-            name: room.name, dependencies: dependencies, path: room.path, exclude: room.exclude, swiftSettings: swiftSettings)
+            name: module.name, dependencies: dependencies, path: module.path, exclude: module.exclude, swiftSettings: swiftSettings)
     case .program:
-        return .executableTarget(name: room.name, dependencies: dependencies, path: room.path, swiftSettings: swiftSettings)
+        return .executableTarget(name: module.name, dependencies: dependencies, path: module.path, swiftSettings: swiftSettings)
     }
 }
 
-let built = rooms.filter { wanted.contains($0.name) }
+let built = modules.filter { wanted.contains($0.name) }
 let package = Package(
     name: "needletail",
-    products: [],
+    products: built.compactMap { module in
+        if case .program = module.kind { .executable(name: module.name, targets: [module.name]) } else { nil }
+    },
     dependencies: Set(built.flatMap(\.packages).map { products[$0]!.package }).sorted().map { name in
         products.values.first { $0.package == name }!.dependency
     },
@@ -199,7 +230,7 @@ let package = Package(
             .testTarget(
                 name: test.name,
                 dependencies: test.uses.map { .target(name: $0) }
-                    + rooms.filter { $0.name + "Tests" == test.name }.flatMap(\.packages).map {
+                    + modules.filter { $0.name + "Tests" == test.name }.flatMap(\.packages).map {
                         .product(name: $0, package: products[$0]!.package)
                     },
                 exclude: data[test.name].map { [$0] } ?? [],

@@ -1,5 +1,6 @@
 import Foundation
 import Messages
+import UnusedMessages
 import Testing
 import Vocabulary
 import Wire

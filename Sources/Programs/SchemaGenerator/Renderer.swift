@@ -121,6 +121,7 @@ enum Renderer {
         var out = SourceText()
         out.line("\(Generator.mark) from Schemas/. Do not edit.")
         out.line()
+        out.line("import Messages")
         out.line("package import Wire")
         out.line()
         out.line("/// All messages, for tests and tools that go through every one of them.")

@@ -1,7 +1,7 @@
 import Foundation
 import SchemaGenerator
 
-// Rewrites Sources/Protocol/Messages/*.swift from Sources/Protocol/Messages/Schemas/*.schema. Run it from the package's folder:
+// Rewrites Sources/Protocol/{Messages,UnusedMessages}/*.swift from Sources/Protocol/Messages/Schemas/*.schema. Run it from the package's folder:
 // swift run schemagen
 
 let messages = URL(fileURLWithPath: CommandLine.arguments.dropFirst().first ?? "Sources/Protocol/Messages")
@@ -15,19 +15,26 @@ do {
     }
     let generated = try Generator.generate(texts)
 
-    // Files of schemas that are gone go too; those written by hand stay.
-    let kept = Set(generated.map(\.name))
-    for name in try files.contentsOfDirectory(atPath: messages.path) where name.hasSuffix(".swift") {
-        let file = messages.appendingPathComponent(name)
-        let isGenerated = try String(contentsOf: file, encoding: .utf8).hasPrefix(Generator.mark)
-        if isGenerated, !kept.contains(name) { try files.removeItem(at: file) }
-    }
+    let listURL = schemas.appendingPathComponent(MessageModule.listFile)
+    let unusedList = files.fileExists(atPath: listURL.path) ? try String(contentsOf: listURL, encoding: .utf8) : ""
     var written = 0
-    for file in generated {
-        let place = messages.appendingPathComponent(file.name)
-        if let old = try? String(contentsOf: place, encoding: .utf8), old == file.text { continue }
-        try file.text.write(to: place, atomically: true, encoding: .utf8)
-        written += 1
+    for module in MessageModule.allCases {
+        let directory = module == .used ? messages : messages.deletingLastPathComponent().appendingPathComponent(module.rawValue)
+        let selected = try module.select(from: generated, unusedList: unusedList)
+        try files.createDirectory(at: directory, withIntermediateDirectories: true)
+        // Files of schemas that are gone go too; those written by hand stay.
+        let kept = Set(selected.map(\.name))
+        for name in try files.contentsOfDirectory(atPath: directory.path) where name.hasSuffix(".swift") {
+            let file = directory.appendingPathComponent(name)
+            let isGenerated = try String(contentsOf: file, encoding: .utf8).hasPrefix(Generator.mark)
+            if isGenerated, !kept.contains(name) { try files.removeItem(at: file) }
+        }
+        for file in selected {
+            let place = directory.appendingPathComponent(file.name)
+            if let old = try? String(contentsOf: place, encoding: .utf8), old == file.text { continue }
+            try file.text.write(to: place, atomically: true, encoding: .utf8)
+            written += 1
+        }
     }
     print("\(generated.count) files, \(written) of them changed")
 } catch {
