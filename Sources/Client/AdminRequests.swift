@@ -1,4 +1,5 @@
 package import Messages
+import Vocabulary
 
 /// The requests of topic administration, made from what people say.
 package enum AdminRequests {

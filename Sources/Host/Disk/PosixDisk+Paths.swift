@@ -1,5 +1,6 @@
 import Glibc
 import Ports
+import Vocabulary
 
 /// Directories as trees: listing and removing them.
 extension PosixDisk {

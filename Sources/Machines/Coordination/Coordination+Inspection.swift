@@ -1,4 +1,5 @@
 import HashTreeCollections
+import Vocabulary
 
 extension Coordination {
     /// Sessions that own a node and are not alive: there must be none. For checkers.

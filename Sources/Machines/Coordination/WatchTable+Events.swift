@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// What a client with a watch is told.
 package struct WatchEvent: Hashable, Sendable {
     /// By ZooKeeper's numbers.

@@ -1,4 +1,5 @@
 import HashTreeCollections
+import Vocabulary
 
 /// The levels of `metadata.version`. A broker writes only the records, files and peer messages that the finalized
 /// level allows, so it runs next to the previous release and can be rolled back until the operator finalizes.

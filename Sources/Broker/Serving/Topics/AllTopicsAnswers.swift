@@ -1,6 +1,7 @@
 import Messages
 import Metadata
 import Partitions
+import Vocabulary
 
 /// Answers to "which topics are there", whole frames, kept while the topology stays as it is.
 ///
