@@ -108,17 +108,20 @@ package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
         /// Anything else the system said (errno).
         case io(Int32)
     }
-    package let reason: Reason
+    /// Boxed, so that the error is one word: every `try` on the way up inlines a copy of a typed error.
+    private indirect enum Storage: Equatable, Sendable {
+        case fields(Reason, operation: String, path: String, detail: String)
+    }
+    private let storage: Storage
+
+    package var reason: Reason { switch storage { case .fields(let reason, _, _, _): reason } }
     /// "write", "fdatasync", ...
-    package let operation: String
-    package let path: String
-    package let detail: String
+    package var operation: String { switch storage { case .fields(_, let operation, _, _): operation } }
+    package var path: String { switch storage { case .fields(_, _, let path, _): path } }
+    package var detail: String { switch storage { case .fields(_, _, _, let detail): detail } }
 
     package init(_ reason: Reason, _ operation: String, _ path: String, detail: String = "") {
-        self.reason = reason
-        self.operation = operation
-        self.path = path
-        self.detail = detail
+        storage = .fields(reason, operation: operation, path: path, detail: detail)
     }
 
     /// Space or file descriptors ran out. Nothing that was written before is in doubt.

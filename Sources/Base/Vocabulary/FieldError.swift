@@ -1,6 +1,6 @@
 /// Bytes that are none of the forms in which this program stores and sends what it decides.
 @usableFromInline
-package enum FieldError: Error, Hashable, Sendable, CustomStringConvertible {
+package indirect enum FieldError: Error, Hashable, Sendable, CustomStringConvertible {
     /// Written by a later version of the program, or damaged.
     case unknownType(UInt64, at: Int)
     /// Written by a later version of the program.

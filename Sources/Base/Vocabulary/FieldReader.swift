@@ -71,6 +71,7 @@ package struct FieldReader {
     }
 
     @inlinable
+    @inline(never)
     package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(
         _: Value.Type
     ) throws(FieldError) -> Value {

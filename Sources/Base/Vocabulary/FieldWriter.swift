@@ -16,7 +16,8 @@ package struct FieldWriter: Sendable {
     @inlinable
     package mutating func putVersion() { put(varint: 0) }
 
-    @inlinable
+    @usableFromInline
+    @inline(never)
     package mutating func put(varint value: UInt64) {
         var rest = value
         while rest >= 0x80 {
@@ -35,11 +36,13 @@ package struct FieldWriter: Sendable {
     package mutating func put(zigzag value: Int32) { put(zigzag: Int64(value)) }
 
     @inlinable
+    @inline(never)
     package mutating func put(_ value: some FixedWidthInteger) {
         withUnsafeBytes(of: value.bigEndian) { bytes.append(contentsOf: $0) }
     }
 
-    @inlinable
+    @usableFromInline
+    @inline(never)
     package mutating func put(_ value: Bool) { bytes.append(value ? 1 : 0) }
     package mutating func put(_ value: BrokerID) { put(value.value) }
 

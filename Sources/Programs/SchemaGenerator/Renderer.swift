@@ -41,6 +41,7 @@ enum Renderer {
     }
 
     private static func render(_ message: MessageModel, requestOf api: ApiModel?, _ out: inout SourceText) {
+        let attribute = CodecOptimization.attribute(forMessage: message.name)
         let versions = message.validVersions
         let spelled =
             versions.count == 1
@@ -65,13 +66,13 @@ enum Renderer {
             let from = message.flexibleFrom.map(String.init) ?? "Int16.max"
             out.line("package static var flexibleFrom: Int16 { \(from) }")
             out.line()
-            StructRenderer(structure: message.body, flexibleFrom: message.flexibleFrom).render(&out)
+            StructRenderer(structure: message.body, codecAttribute: attribute, flexibleFrom: message.flexibleFrom).render(&out)
             for structure in message.structs {
                 out.line()
                 out.block(
                     "package struct \(structure.name): Message\(structure.isCompared ? ", Equatable" : "")"
                 ) { out in
-                    StructRenderer(structure: structure, flexibleFrom: message.flexibleFrom).render(&out)
+                    StructRenderer(structure: structure, codecAttribute: attribute, flexibleFrom: message.flexibleFrom).render(&out)
                 }
             }
         }

@@ -1,6 +1,7 @@
 extension StructRenderer {
     func renderRead(_ out: inout SourceText) {
         let head = "package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError)"
+        out.line(codecAttribute)
         out.block(head) { out in
             out.lines(flexibleLocal)
             for group in grouped(plainFields) {

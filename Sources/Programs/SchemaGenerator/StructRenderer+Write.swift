@@ -35,6 +35,7 @@ extension StructRenderer {
                 renderTagSizes(&body)
             }
         }
+        out.line(codecAttribute)
         out.block("package func size(version: Int16) -> Int") { out in
             out.lines(checks)
             if body.text.isEmpty { return out.line("return \(constant)") }
@@ -82,6 +83,7 @@ extension StructRenderer {
 
     func renderWrite(_ out: inout SourceText) {
         let head = "package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16)"
+        out.line(codecAttribute)
         out.block(head) { out in
             out.lines(flexibleLocal)
             for group in grouped(plainFields) {

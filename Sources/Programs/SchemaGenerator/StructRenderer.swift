@@ -1,6 +1,7 @@
 /// Writes one structure: its fields, and how it is read, measured and written.
 struct StructRenderer {
     let structure: StructModel
+    let codecAttribute: String
     /// The message's; nil when it has no flexible version.
     let flexibleFrom: Int?
 

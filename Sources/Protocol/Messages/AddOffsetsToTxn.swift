@@ -16,6 +16,7 @@ package struct AddOffsetsToTxnRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.transactionalId = try readString(frame, &at, flexible: flexible, "AddOffsetsToTxnRequest.transactionalId")
@@ -27,6 +28,7 @@ package struct AddOffsetsToTxnRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 10
@@ -38,6 +40,7 @@ package struct AddOffsetsToTxnRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeString(self.transactionalId, out, &at, flexible: flexible)
@@ -60,6 +63,7 @@ package struct AddOffsetsToTxnResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.throttleTimeMs = try readInt32(frame, &at, "AddOffsetsToTxnResponse.throttleTimeMs")
@@ -69,6 +73,7 @@ package struct AddOffsetsToTxnResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 6
@@ -78,6 +83,7 @@ package struct AddOffsetsToTxnResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeInt32(self.throttleTimeMs, out, &at)

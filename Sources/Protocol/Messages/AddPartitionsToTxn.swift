@@ -17,6 +17,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 4 {
@@ -33,6 +34,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 4 || self.transactions.isEmpty, "AddPartitionsToTxnRequest.transactions would be lost")
         assert(version <= 3 || self.v3AndBelowTransactionalId.isEmpty, "AddPartitionsToTxnRequest.v3AndBelowTransactionalId would be lost")
@@ -55,6 +57,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 4 {
@@ -77,6 +80,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.name = try readString(frame, &at, flexible: flexible, "AddPartitionsToTxnRequest.AddPartitionsToTxnTopic.name")
@@ -86,6 +90,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 0
@@ -97,6 +102,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeString(self.name, out, &at, flexible: flexible)
@@ -116,6 +122,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.transactionalId = try readString(frame, &at, flexible: true, "AddPartitionsToTxnRequest.transactions.transactionalId")
             self.producerId = try readInt64(frame, &at, "AddPartitionsToTxnRequest.transactions.producerId")
@@ -125,6 +132,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
             try skipTags(frame, &at, "AddPartitionsToTxnRequest.transactions")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 12
             size += stringSize(self.transactionalId, flexible: true)
@@ -132,6 +140,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.transactionalId, out, &at, flexible: true)
             writeInt64(self.producerId, out, &at)
@@ -155,6 +164,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.throttleTimeMs = try readInt32(frame, &at, "AddPartitionsToTxnResponse.throttleTimeMs")
@@ -170,6 +180,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 4 || self.resultsByTransaction.isEmpty, "AddPartitionsToTxnResponse.resultsByTransaction would be lost")
         assert(version <= 3 || self.resultsByTopicV3AndBelow.isEmpty, "AddPartitionsToTxnResponse.resultsByTopicV3AndBelow would be lost")
@@ -188,6 +199,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeInt32(self.throttleTimeMs, out, &at)
@@ -209,6 +221,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.partitionIndex = try readInt32(frame, &at, "AddPartitionsToTxnResponse.AddPartitionsToTxnPartitionResult.partitionIndex")
@@ -218,6 +231,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 6
@@ -227,6 +241,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeInt32(self.partitionIndex, out, &at)
@@ -243,12 +258,14 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.transactionalId = try readString(frame, &at, flexible: true, "AddPartitionsToTxnResponse.resultsByTransaction.transactionalId")
             self.topicResults = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "AddPartitionsToTxnResponse.resultsByTransaction.topicResults")
             try skipTags(frame, &at, "AddPartitionsToTxnResponse.resultsByTransaction")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.transactionalId, flexible: true)
@@ -256,6 +273,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.transactionalId, out, &at, flexible: true)
             writeArray(self.topicResults, out, &at, version: version, flexible: true)
@@ -269,6 +287,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.name = try readString(frame, &at, flexible: flexible, "AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult.name")
@@ -278,6 +297,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 0
@@ -289,6 +309,7 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeString(self.name, out, &at, flexible: flexible)

@@ -19,6 +19,7 @@ package struct AddRaftVoterRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clusterId = try readNullableString(frame, &at, flexible: true, "AddRaftVoterRequest.clusterId")
         self.timeoutMs = try readInt32(frame, &at, "AddRaftVoterRequest.timeoutMs")
@@ -31,6 +32,7 @@ package struct AddRaftVoterRequest: RequestMessage {
         try skipTags(frame, &at, "AddRaftVoterRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.ackWhenCommitted, "AddRaftVoterRequest.ackWhenCommitted would be lost")
         var size: Int = 25
@@ -42,6 +44,7 @@ package struct AddRaftVoterRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.clusterId, out, &at, flexible: true)
         writeInt32(self.timeoutMs, out, &at)
@@ -61,6 +64,7 @@ package struct AddRaftVoterRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "AddRaftVoterRequest.listeners.name")
             self.host = try readString(frame, &at, flexible: true, "AddRaftVoterRequest.listeners.host")
@@ -68,6 +72,7 @@ package struct AddRaftVoterRequest: RequestMessage {
             try skipTags(frame, &at, "AddRaftVoterRequest.listeners")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.name, flexible: true)
@@ -75,6 +80,7 @@ package struct AddRaftVoterRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -95,6 +101,7 @@ package struct AddRaftVoterResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AddRaftVoterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AddRaftVoterResponse.errorCode")
@@ -102,12 +109,14 @@ package struct AddRaftVoterResponse: VersionedMessage {
         try skipTags(frame, &at, "AddRaftVoterResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

@@ -14,6 +14,7 @@ package struct AlterConfigsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.resources = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 4, "AlterConfigsRequest.resources")
@@ -23,6 +24,7 @@ package struct AlterConfigsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 1
@@ -33,6 +35,7 @@ package struct AlterConfigsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.resources, out, &at, version: version, flexible: flexible)
@@ -49,6 +52,7 @@ package struct AlterConfigsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.resourceType = try readInt8(frame, &at, "AlterConfigsRequest.resources.resourceType")
@@ -59,6 +63,7 @@ package struct AlterConfigsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 1
@@ -70,6 +75,7 @@ package struct AlterConfigsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt8(self.resourceType, out, &at)
@@ -87,6 +93,7 @@ package struct AlterConfigsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.name = try readString(frame, &at, flexible: flexible, "AlterConfigsRequest.resources.configs.name")
@@ -96,6 +103,7 @@ package struct AlterConfigsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -107,6 +115,7 @@ package struct AlterConfigsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.name, out, &at, flexible: flexible)
@@ -128,6 +137,7 @@ package struct AlterConfigsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "AlterConfigsResponse.throttleTimeMs")
@@ -137,6 +147,7 @@ package struct AlterConfigsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -147,6 +158,7 @@ package struct AlterConfigsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -164,6 +176,7 @@ package struct AlterConfigsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "AlterConfigsResponse.responses.errorCode")
@@ -175,6 +188,7 @@ package struct AlterConfigsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 3
@@ -186,6 +200,7 @@ package struct AlterConfigsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt16(self.errorCode, out, &at)

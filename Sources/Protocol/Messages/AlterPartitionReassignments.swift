@@ -15,6 +15,7 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.timeoutMs = try readInt32(frame, &at, "AlterPartitionReassignmentsRequest.timeoutMs")
         if version >= 1 {
@@ -24,6 +25,7 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
         try skipTags(frame, &at, "AlterPartitionReassignmentsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.allowReplicationFactorChange, "AlterPartitionReassignmentsRequest.allowReplicationFactorChange would be lost")
         var size: Int = 5
@@ -34,6 +36,7 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.timeoutMs, out, &at)
         if version >= 1 {
@@ -49,18 +52,21 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterPartitionReassignmentsRequest.topics.partitions.partitionIndex")
             self.replicas = try readNullableIntegers(frame, &at, flexible: true, "AlterPartitionReassignmentsRequest.topics.partitions.replicas")
             try skipTags(frame, &at, "AlterPartitionReassignmentsRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += integersSize(self.replicas, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeIntegers(self.replicas, out, &at, flexible: true)
@@ -74,12 +80,14 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "AlterPartitionReassignmentsRequest.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 6, "AlterPartitionReassignmentsRequest.topics.partitions")
             try skipTags(frame, &at, "AlterPartitionReassignmentsRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -87,6 +95,7 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -108,6 +117,7 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterPartitionReassignmentsResponse.throttleTimeMs")
         if version >= 1 {
@@ -119,6 +129,7 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
         try skipTags(frame, &at, "AlterPartitionReassignmentsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         if version >= 1 {
@@ -129,6 +140,7 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         if version >= 1 {
@@ -147,6 +159,7 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterPartitionReassignmentsResponse.responses.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "AlterPartitionReassignmentsResponse.responses.partitions.errorCode")
@@ -154,12 +167,14 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
             try skipTags(frame, &at, "AlterPartitionReassignmentsResponse.responses.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -174,12 +189,14 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "AlterPartitionReassignmentsResponse.responses.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "AlterPartitionReassignmentsResponse.responses.partitions")
             try skipTags(frame, &at, "AlterPartitionReassignmentsResponse.responses")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -187,6 +204,7 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

@@ -13,6 +13,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.dirs = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "AlterReplicaLogDirsRequest.dirs")
@@ -21,6 +22,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.dirs, out, &at, version: version, flexible: flexible)
@@ -45,6 +48,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.path = try readString(frame, &at, flexible: flexible, "AlterReplicaLogDirsRequest.dirs.path")
@@ -54,6 +58,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -65,6 +70,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.path, out, &at, flexible: flexible)
@@ -81,6 +87,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.name = try readString(frame, &at, flexible: flexible, "AlterReplicaLogDirsRequest.dirs.topics.name")
@@ -90,6 +97,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -101,6 +109,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.name, out, &at, flexible: flexible)
@@ -122,6 +131,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "AlterReplicaLogDirsResponse.throttleTimeMs")
@@ -131,6 +141,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -141,6 +152,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -156,6 +168,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.partitionIndex = try readInt32(frame, &at, "AlterReplicaLogDirsResponse.results.partitions.partitionIndex")
@@ -165,6 +178,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 6
@@ -174,6 +188,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt32(self.partitionIndex, out, &at)
@@ -190,6 +205,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.topicName = try readString(frame, &at, flexible: flexible, "AlterReplicaLogDirsResponse.results.topicName")
@@ -199,6 +215,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -210,6 +227,7 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.topicName, out, &at, flexible: flexible)

@@ -16,6 +16,7 @@ package struct ApiVersionsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 3 {
@@ -31,6 +32,7 @@ package struct ApiVersionsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 0
@@ -48,6 +50,7 @@ package struct ApiVersionsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 3 {
@@ -79,6 +82,7 @@ package struct ApiVersionsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.errorCode = try readInt16(frame, &at, "ApiVersionsResponse.errorCode")
@@ -106,6 +110,7 @@ package struct ApiVersionsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 2
@@ -131,6 +136,7 @@ package struct ApiVersionsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeInt16(self.errorCode, out, &at)
@@ -171,6 +177,7 @@ package struct ApiVersionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.apiKey = try readInt16(frame, &at, "ApiVersionsResponse.apiKeys.apiKey")
@@ -181,6 +188,7 @@ package struct ApiVersionsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 6
@@ -190,6 +198,7 @@ package struct ApiVersionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeInt16(self.apiKey, out, &at)
@@ -208,6 +217,7 @@ package struct ApiVersionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ApiVersionsResponse.finalizedFeatures.name")
             self.maxVersionLevel = try readInt16(frame, &at, "ApiVersionsResponse.finalizedFeatures.maxVersionLevel")
@@ -215,12 +225,14 @@ package struct ApiVersionsResponse: VersionedMessage {
             try skipTags(frame, &at, "ApiVersionsResponse.finalizedFeatures")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt16(self.maxVersionLevel, out, &at)
@@ -236,6 +248,7 @@ package struct ApiVersionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ApiVersionsResponse.supportedFeatures.name")
             self.minVersion = try readInt16(frame, &at, "ApiVersionsResponse.supportedFeatures.minVersion")
@@ -243,12 +256,14 @@ package struct ApiVersionsResponse: VersionedMessage {
             try skipTags(frame, &at, "ApiVersionsResponse.supportedFeatures")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt16(self.minVersion, out, &at)

@@ -15,11 +15,13 @@ package struct ConsumerGroupCurrentMemberAssignmentKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupCurrentMemberAssignmentKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "ConsumerGroupCurrentMemberAssignmentKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -27,6 +29,7 @@ package struct ConsumerGroupCurrentMemberAssignmentKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -48,6 +51,7 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.memberEpoch = try readInt32(frame, &at, "ConsumerGroupCurrentMemberAssignmentValue.memberEpoch")
         self.previousMemberEpoch = try readInt32(frame, &at, "ConsumerGroupCurrentMemberAssignmentValue.previousMemberEpoch")
@@ -57,6 +61,7 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
         try skipTags(frame, &at, "ConsumerGroupCurrentMemberAssignmentValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 10
         size += arraySize(self.assignedPartitions, version: version, flexible: true)
@@ -64,6 +69,7 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.memberEpoch, out, &at)
         writeInt32(self.previousMemberEpoch, out, &at)
@@ -80,6 +86,7 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions.partitions")
@@ -95,6 +102,7 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
@@ -104,6 +112,7 @@ package struct ConsumerGroupCurrentMemberAssignmentValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)

@@ -16,6 +16,7 @@ package struct ConsumerGroupDescribeRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupIds = try readStrings(frame, &at, flexible: true, "ConsumerGroupDescribeRequest.groupIds")
         self.includeAuthorizedOperations = try readBool(frame, &at, "ConsumerGroupDescribeRequest.includeAuthorizedOperations")
@@ -31,6 +32,7 @@ package struct ConsumerGroupDescribeRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 2
         size += stringsSize(self.groupIds, flexible: true)
@@ -40,6 +42,7 @@ package struct ConsumerGroupDescribeRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.groupIds, out, &at, flexible: true)
         writeBool(self.includeAuthorizedOperations, out, &at)
@@ -63,18 +66,21 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ConsumerGroupDescribeResponse.throttleTimeMs")
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "ConsumerGroupDescribeResponse.groups")
         try skipTags(frame, &at, "ConsumerGroupDescribeResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.groups, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
@@ -86,17 +92,20 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "ConsumerGroupDescribeResponse.Assignment.topicPartitions")
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.Assignment")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.topicPartitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.topicPartitions, out, &at, version: version, flexible: true)
             writeUVarint(0, out, &at)
@@ -117,6 +126,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "ConsumerGroupDescribeResponse.groups.errorCode")
             self.errorMessage = try readNullableString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.errorMessage")
@@ -139,6 +149,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 15
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -152,6 +163,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.errorMessage, out, &at, flexible: true)
@@ -187,6 +199,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.memberId = try readString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.members.memberId")
             self.instanceId = try readNullableString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.groups.members.instanceId")
@@ -204,6 +217,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.groups.members")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.memberId, flexible: true)
@@ -221,6 +235,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.memberId, out, &at, flexible: true)
             writeNullableString(self.instanceId, out, &at, flexible: true)
@@ -246,6 +261,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances.epoch")
             self.time = try readInt64(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances.time")
@@ -253,12 +269,14 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.groups.rebalances")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.cause, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeInt64(self.time, out, &at)
@@ -274,6 +292,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupDescribeResponse.TopicPartitions.topicId")
             self.topicName = try readString(frame, &at, flexible: true, "ConsumerGroupDescribeResponse.TopicPartitions.topicName")
@@ -281,6 +300,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "ConsumerGroupDescribeResponse.TopicPartitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
@@ -288,6 +308,7 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeString(self.topicName, out, &at, flexible: true)

@@ -23,6 +23,7 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "ConsumerGroupHeartbeatRequest.groupId")
         self.memberId = try readString(frame, &at, flexible: true, "ConsumerGroupHeartbeatRequest.memberId")
@@ -39,6 +40,7 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
         try skipTags(frame, &at, "ConsumerGroupHeartbeatRequest")
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.subscribedTopicRegex == nil, "ConsumerGroupHeartbeatRequest.subscribedTopicRegex would be lost")
         var size: Int = 9
@@ -55,6 +57,7 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeString(self.memberId, out, &at, flexible: true)
@@ -77,18 +80,21 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupHeartbeatRequest.topicPartitions.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ConsumerGroupHeartbeatRequest.topicPartitions.partitions")
             try skipTags(frame, &at, "ConsumerGroupHeartbeatRequest.topicPartitions")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -112,6 +118,7 @@ package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ConsumerGroupHeartbeatResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ConsumerGroupHeartbeatResponse.errorCode")
@@ -123,6 +130,7 @@ package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
         try skipTags(frame, &at, "ConsumerGroupHeartbeatResponse")
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 15
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -131,6 +139,7 @@ package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -147,17 +156,20 @@ package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ConsumerGroupHeartbeatResponse.assignment.topicPartitions")
             try skipTags(frame, &at, "ConsumerGroupHeartbeatResponse.assignment")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.topicPartitions, version: version, flexible: true)
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.topicPartitions, out, &at, version: version, flexible: true)
             writeUVarint(0, out, &at)
@@ -170,18 +182,21 @@ package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupHeartbeatResponse.TopicPartitions.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ConsumerGroupHeartbeatResponse.TopicPartitions.partitions")
             try skipTags(frame, &at, "ConsumerGroupHeartbeatResponse.TopicPartitions")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)

@@ -14,11 +14,13 @@ package struct ConsumerGroupMemberMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupMemberMetadataKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "ConsumerGroupMemberMetadataKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct ConsumerGroupMemberMetadataKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -51,6 +54,7 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.instanceId = try readNullableString(frame, &at, flexible: true, "ConsumerGroupMemberMetadataValue.instanceId")
         self.rackId = try readNullableString(frame, &at, flexible: true, "ConsumerGroupMemberMetadataValue.rackId")
@@ -72,6 +76,7 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += nullableStringSize(self.instanceId, flexible: true)
@@ -87,6 +92,7 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.instanceId, out, &at, flexible: true)
         writeNullableString(self.rackId, out, &at, flexible: true)
@@ -111,18 +117,21 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.sessionTimeoutMs = try readInt32(frame, &at, "ConsumerGroupMemberMetadataValue.classicMemberMetadata.sessionTimeoutMs")
             self.supportedProtocols = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "ConsumerGroupMemberMetadataValue.classicMemberMetadata.supportedProtocols")
             try skipTags(frame, &at, "ConsumerGroupMemberMetadataValue.classicMemberMetadata")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += arraySize(self.supportedProtocols, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.sessionTimeoutMs, out, &at)
             writeArray(self.supportedProtocols, out, &at, version: version, flexible: true)
@@ -136,12 +145,14 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ConsumerGroupMemberMetadataValue.classicMemberMetadata.supportedProtocols.name")
             self.metadata = try readBytes(frame, &at, flexible: true, "ConsumerGroupMemberMetadataValue.classicMemberMetadata.supportedProtocols.metadata")
             try skipTags(frame, &at, "ConsumerGroupMemberMetadataValue.classicMemberMetadata.supportedProtocols")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -149,6 +160,7 @@ package struct ConsumerGroupMemberMetadataValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeBytes(self.metadata, out, &at, flexible: true)

@@ -15,11 +15,13 @@ package struct ConsumerGroupTargetAssignmentMemberKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupTargetAssignmentMemberKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "ConsumerGroupTargetAssignmentMemberKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -27,6 +29,7 @@ package struct ConsumerGroupTargetAssignmentMemberKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -44,17 +47,20 @@ package struct ConsumerGroupTargetAssignmentMemberValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ConsumerGroupTargetAssignmentMemberValue.topicPartitions")
         try skipTags(frame, &at, "ConsumerGroupTargetAssignmentMemberValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.topicPartitions, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.topicPartitions, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -66,18 +72,21 @@ package struct ConsumerGroupTargetAssignmentMemberValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupTargetAssignmentMemberValue.topicPartitions.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ConsumerGroupTargetAssignmentMemberValue.topicPartitions.partitions")
             try skipTags(frame, &at, "ConsumerGroupTargetAssignmentMemberValue.topicPartitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)

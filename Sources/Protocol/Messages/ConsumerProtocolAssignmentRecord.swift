@@ -12,11 +12,13 @@ package struct ConsumerProtocolAssignment: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.assignedPartitions = try readArray(frame, &at, version: version, flexible: false, elementSizeMin: 6, "ConsumerProtocolAssignment.assignedPartitions")
         self.userData = try readNullableBytes(frame, &at, flexible: false, "ConsumerProtocolAssignment.userData")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += arraySize(self.assignedPartitions, version: version, flexible: false)
@@ -24,6 +26,7 @@ package struct ConsumerProtocolAssignment: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.assignedPartitions, out, &at, version: version, flexible: false)
         writeNullableBytes(self.userData, out, &at, flexible: false)
@@ -35,11 +38,13 @@ package struct ConsumerProtocolAssignment: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topic = try readString(frame, &at, flexible: false, "ConsumerProtocolAssignment.assignedPartitions.topic")
             self.partitions = try readIntegers(frame, &at, flexible: false, "ConsumerProtocolAssignment.assignedPartitions.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 0
             size += stringSize(self.topic, flexible: false)
@@ -47,6 +52,7 @@ package struct ConsumerProtocolAssignment: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topic, out, &at, flexible: false)
             writeIntegers(self.partitions, out, &at, flexible: false)

@@ -15,6 +15,7 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readStrings(frame, &at, flexible: false, "ConsumerProtocolSubscription.topics")
         self.userData = try readNullableBytes(frame, &at, flexible: false, "ConsumerProtocolSubscription.userData")
@@ -29,6 +30,7 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringsSize(self.topics, flexible: false)
@@ -45,6 +47,7 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.topics, out, &at, flexible: false)
         writeNullableBytes(self.userData, out, &at, flexible: false)
@@ -65,11 +68,13 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topic = try readString(frame, &at, flexible: false, "ConsumerProtocolSubscription.ownedPartitions.topic")
             self.partitions = try readIntegers(frame, &at, flexible: false, "ConsumerProtocolSubscription.ownedPartitions.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 0
             size += stringSize(self.topic, flexible: false)
@@ -77,6 +82,7 @@ package struct ConsumerProtocolSubscription: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topic, out, &at, flexible: false)
             writeIntegers(self.partitions, out, &at, flexible: false)

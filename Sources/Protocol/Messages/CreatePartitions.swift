@@ -15,6 +15,7 @@ package struct CreatePartitionsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.topics = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 7, "CreatePartitionsRequest.topics")
@@ -25,6 +26,7 @@ package struct CreatePartitionsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 5
@@ -35,6 +37,7 @@ package struct CreatePartitionsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
@@ -50,6 +53,7 @@ package struct CreatePartitionsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.brokerIds = try readIntegers(frame, &at, flexible: flexible, "CreatePartitionsRequest.topics.assignments.brokerIds")
@@ -58,6 +62,7 @@ package struct CreatePartitionsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -68,6 +73,7 @@ package struct CreatePartitionsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeIntegers(self.brokerIds, out, &at, flexible: flexible)
@@ -84,6 +90,7 @@ package struct CreatePartitionsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.name = try readString(frame, &at, flexible: flexible, "CreatePartitionsRequest.topics.name")
@@ -94,6 +101,7 @@ package struct CreatePartitionsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 4
@@ -105,6 +113,7 @@ package struct CreatePartitionsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.name, out, &at, flexible: flexible)
@@ -127,6 +136,7 @@ package struct CreatePartitionsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "CreatePartitionsResponse.throttleTimeMs")
@@ -136,6 +146,7 @@ package struct CreatePartitionsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -146,6 +157,7 @@ package struct CreatePartitionsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -162,6 +174,7 @@ package struct CreatePartitionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.name = try readString(frame, &at, flexible: flexible, "CreatePartitionsResponse.results.name")
@@ -172,6 +185,7 @@ package struct CreatePartitionsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -183,6 +197,7 @@ package struct CreatePartitionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.name, out, &at, flexible: flexible)

@@ -16,6 +16,7 @@ package struct CreateTopicsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
         self.topics = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 10, "CreateTopicsRequest.topics")
@@ -28,6 +29,7 @@ package struct CreateTopicsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || !self.validateOnly, "CreateTopicsRequest.validateOnly would be lost")
         let flexible: Bool = version >= 5
@@ -42,6 +44,7 @@ package struct CreateTopicsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 5
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
@@ -60,6 +63,7 @@ package struct CreateTopicsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.partitionIndex = try readInt32(frame, &at, "CreateTopicsRequest.topics.assignments.partitionIndex")
@@ -69,6 +73,7 @@ package struct CreateTopicsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 5
             var size: Int = 4
@@ -79,6 +84,7 @@ package struct CreateTopicsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeInt32(self.partitionIndex, out, &at)
@@ -98,6 +104,7 @@ package struct CreateTopicsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.name = try readString(frame, &at, flexible: flexible, "CreateTopicsRequest.topics.name")
@@ -110,6 +117,7 @@ package struct CreateTopicsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 5
             var size: Int = 6
@@ -122,6 +130,7 @@ package struct CreateTopicsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeString(self.name, out, &at, flexible: flexible)
@@ -141,6 +150,7 @@ package struct CreateTopicsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.name = try readString(frame, &at, flexible: flexible, "CreateTopicsRequest.topics.configs.name")
@@ -150,6 +160,7 @@ package struct CreateTopicsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 5
             var size: Int = 0
@@ -161,6 +172,7 @@ package struct CreateTopicsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeString(self.name, out, &at, flexible: flexible)
@@ -182,6 +194,7 @@ package struct CreateTopicsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
         if version >= 2 {
@@ -193,6 +206,7 @@ package struct CreateTopicsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 5
         var size: Int = 0
@@ -206,6 +220,7 @@ package struct CreateTopicsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 5
         if version >= 2 {
@@ -226,6 +241,7 @@ package struct CreateTopicsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "CreateTopicsResponse.topics.configs.name")
             self.value = try readNullableString(frame, &at, flexible: true, "CreateTopicsResponse.topics.configs.value")
@@ -235,6 +251,7 @@ package struct CreateTopicsResponse: VersionedMessage {
             try skipTags(frame, &at, "CreateTopicsResponse.topics.configs")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 4
             size += stringSize(self.name, flexible: true)
@@ -242,6 +259,7 @@ package struct CreateTopicsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeNullableString(self.value, out, &at, flexible: true)
@@ -264,6 +282,7 @@ package struct CreateTopicsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.name = try readString(frame, &at, flexible: flexible, "CreateTopicsResponse.topics.name")
@@ -293,6 +312,7 @@ package struct CreateTopicsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 5
             var size: Int = 2
@@ -316,6 +336,7 @@ package struct CreateTopicsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeString(self.name, out, &at, flexible: flexible)

@@ -16,6 +16,7 @@ package struct DeleteTopicsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 6 {
@@ -30,6 +31,7 @@ package struct DeleteTopicsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 6 || self.topics.isEmpty, "DeleteTopicsRequest.topics would be lost")
         let flexible: Bool = version >= 4
@@ -46,6 +48,7 @@ package struct DeleteTopicsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 6 {
@@ -66,18 +69,21 @@ package struct DeleteTopicsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readNullableString(frame, &at, flexible: true, "DeleteTopicsRequest.topics.name")
             self.topicId = try readUUID(frame, &at, "DeleteTopicsRequest.topics.topicId")
             try skipTags(frame, &at, "DeleteTopicsRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += nullableStringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeNullableString(self.name, out, &at, flexible: true)
             writeUUID(self.topicId, out, &at)
@@ -96,6 +102,7 @@ package struct DeleteTopicsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 1 {
@@ -107,6 +114,7 @@ package struct DeleteTopicsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 0
@@ -120,6 +128,7 @@ package struct DeleteTopicsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 1 {
@@ -139,6 +148,7 @@ package struct DeleteTopicsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             if version >= 6 {
@@ -158,6 +168,7 @@ package struct DeleteTopicsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 2
@@ -174,6 +185,7 @@ package struct DeleteTopicsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             if version >= 6 {

@@ -15,6 +15,7 @@ package struct DescribeClusterRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.includeClusterAuthorizedOperations = try readBool(frame, &at, "DescribeClusterRequest.includeClusterAuthorizedOperations")
         if version >= 1 {
@@ -26,6 +27,7 @@ package struct DescribeClusterRequest: RequestMessage {
         try skipTags(frame, &at, "DescribeClusterRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.endpointType == 1, "DescribeClusterRequest.endpointType would be lost")
         assert(version >= 2 || !self.includeFencedBrokers, "DescribeClusterRequest.includeFencedBrokers would be lost")
@@ -39,6 +41,7 @@ package struct DescribeClusterRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeBool(self.includeClusterAuthorizedOperations, out, &at)
         if version >= 1 {
@@ -67,6 +70,7 @@ package struct DescribeClusterResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeClusterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "DescribeClusterResponse.errorCode")
@@ -81,6 +85,7 @@ package struct DescribeClusterResponse: VersionedMessage {
         try skipTags(frame, &at, "DescribeClusterResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.endpointType == 1, "DescribeClusterResponse.endpointType would be lost")
         var size: Int = 15
@@ -93,6 +98,7 @@ package struct DescribeClusterResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -116,6 +122,7 @@ package struct DescribeClusterResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.brokerId = try readInt32(frame, &at, "DescribeClusterResponse.brokers.brokerId")
             self.host = try readString(frame, &at, flexible: true, "DescribeClusterResponse.brokers.host")
@@ -127,6 +134,7 @@ package struct DescribeClusterResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeClusterResponse.brokers")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 2 || !self.isFenced, "DescribeClusterResponse.brokers.isFenced would be lost")
             var size: Int = 9
@@ -138,6 +146,7 @@ package struct DescribeClusterResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.brokerId, out, &at)
             writeString(self.host, out, &at, flexible: true)

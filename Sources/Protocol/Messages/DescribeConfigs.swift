@@ -15,6 +15,7 @@ package struct DescribeConfigsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.resources = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 4, "DescribeConfigsRequest.resources")
@@ -29,6 +30,7 @@ package struct DescribeConfigsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || !self.includeSynonyms, "DescribeConfigsRequest.includeSynonyms would be lost")
         assert(version >= 3 || !self.includeDocumentation, "DescribeConfigsRequest.includeDocumentation would be lost")
@@ -47,6 +49,7 @@ package struct DescribeConfigsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeArray(self.resources, out, &at, version: version, flexible: flexible)
@@ -68,6 +71,7 @@ package struct DescribeConfigsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.resourceType = try readInt8(frame, &at, "DescribeConfigsRequest.resources.resourceType")
@@ -78,6 +82,7 @@ package struct DescribeConfigsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 1
@@ -89,6 +94,7 @@ package struct DescribeConfigsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeInt8(self.resourceType, out, &at)
@@ -111,6 +117,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeConfigsResponse.throttleTimeMs")
@@ -120,6 +127,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 4
@@ -130,6 +138,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeInt32(self.throttleTimeMs, out, &at)
@@ -151,6 +160,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.name = try readString(frame, &at, flexible: flexible, "DescribeConfigsResponse.results.configs.name")
@@ -172,6 +182,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 2
@@ -193,6 +204,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.name, out, &at, flexible: flexible)
@@ -224,6 +236,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.errorCode = try readInt16(frame, &at, "DescribeConfigsResponse.results.errorCode")
@@ -236,6 +249,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 3
@@ -248,6 +262,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeInt16(self.errorCode, out, &at)
@@ -268,6 +283,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.name = try readString(frame, &at, flexible: flexible, "DescribeConfigsResponse.results.configs.synonyms.name")
@@ -278,6 +294,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 1
@@ -289,6 +306,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.name, out, &at, flexible: flexible)

@@ -15,6 +15,7 @@ package struct DescribeGroupsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
         self.groups = try readStrings(frame, &at, flexible: flexible, "DescribeGroupsRequest.groups")
@@ -35,6 +36,7 @@ package struct DescribeGroupsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || !self.includeAuthorizedOperations, "DescribeGroupsRequest.includeAuthorizedOperations would be lost")
         let flexible: Bool = version >= 5
@@ -52,6 +54,7 @@ package struct DescribeGroupsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 5
         writeStrings(self.groups, out, &at, flexible: flexible)
@@ -80,6 +83,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 5
         if version >= 1 {
@@ -91,6 +95,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 5
         var size: Int = 0
@@ -104,6 +109,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 5
         if version >= 1 {
@@ -128,6 +134,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.errorCode = try readInt16(frame, &at, "DescribeGroupsResponse.groups.errorCode")
@@ -156,6 +163,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 6 || self.errorMessage == nil, "DescribeGroupsResponse.groups.errorMessage would be lost")
             assert(version >= 3 || self.authorizedOperations == -2147483648, "DescribeGroupsResponse.groups.authorizedOperations would be lost")
@@ -181,6 +189,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeInt16(self.errorCode, out, &at)
@@ -217,6 +226,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 5
             self.memberId = try readString(frame, &at, flexible: flexible, "DescribeGroupsResponse.groups.members.memberId")
@@ -232,6 +242,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 5
             var size: Int = 0
@@ -249,6 +260,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 5
             writeString(self.memberId, out, &at, flexible: flexible)
@@ -272,6 +284,7 @@ package struct DescribeGroupsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "DescribeGroupsResponse.groups.rebalances.epoch")
             self.time = try readInt64(frame, &at, "DescribeGroupsResponse.groups.rebalances.time")
@@ -279,12 +292,14 @@ package struct DescribeGroupsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeGroupsResponse.groups.rebalances")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.cause, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeInt64(self.time, out, &at)

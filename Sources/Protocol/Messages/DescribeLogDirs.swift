@@ -13,6 +13,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.topics = try readNullableArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "DescribeLogDirsRequest.topics")
@@ -21,6 +22,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
@@ -45,6 +48,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.topic = try readString(frame, &at, flexible: flexible, "DescribeLogDirsRequest.topics.topic")
@@ -54,6 +58,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -65,6 +70,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.topic, out, &at, flexible: flexible)
@@ -87,6 +93,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeLogDirsResponse.throttleTimeMs")
@@ -99,6 +106,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -112,6 +120,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -132,6 +141,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.partitionIndex = try readInt32(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.partitionIndex")
@@ -143,6 +153,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 21
@@ -152,6 +163,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt32(self.partitionIndex, out, &at)
@@ -174,6 +186,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "DescribeLogDirsResponse.results.errorCode")
@@ -191,6 +204,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -208,6 +222,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt16(self.errorCode, out, &at)
@@ -232,6 +247,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.name = try readString(frame, &at, flexible: flexible, "DescribeLogDirsResponse.results.topics.name")
@@ -241,6 +257,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -252,6 +269,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.name, out, &at, flexible: flexible)

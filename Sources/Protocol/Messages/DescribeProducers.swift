@@ -13,17 +13,20 @@ package struct DescribeProducersRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeProducersRequest.topics")
         try skipTags(frame, &at, "DescribeProducersRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -35,12 +38,14 @@ package struct DescribeProducersRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeProducersRequest.topics.name")
             self.partitionIndexes = try readIntegers(frame, &at, flexible: true, "DescribeProducersRequest.topics.partitionIndexes")
             try skipTags(frame, &at, "DescribeProducersRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -48,6 +53,7 @@ package struct DescribeProducersRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeIntegers(self.partitionIndexes, out, &at, flexible: true)
@@ -66,18 +72,21 @@ package struct DescribeProducersResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeProducersResponse.throttleTimeMs")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeProducersResponse.topics")
         try skipTags(frame, &at, "DescribeProducersResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -92,6 +101,7 @@ package struct DescribeProducersResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "DescribeProducersResponse.topics.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "DescribeProducersResponse.topics.partitions.errorCode")
@@ -100,6 +110,7 @@ package struct DescribeProducersResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeProducersResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -107,6 +118,7 @@ package struct DescribeProducersResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -126,6 +138,7 @@ package struct DescribeProducersResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.producerId = try readInt64(frame, &at, "DescribeProducersResponse.topics.partitions.activeProducers.producerId")
             self.producerEpoch = try readInt32(frame, &at, "DescribeProducersResponse.topics.partitions.activeProducers.producerEpoch")
@@ -136,10 +149,12 @@ package struct DescribeProducersResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeProducersResponse.topics.partitions.activeProducers")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 37
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.producerId, out, &at)
             writeInt32(self.producerEpoch, out, &at)
@@ -157,12 +172,14 @@ package struct DescribeProducersResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeProducersResponse.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 9, "DescribeProducersResponse.topics.partitions")
             try skipTags(frame, &at, "DescribeProducersResponse.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -170,6 +187,7 @@ package struct DescribeProducersResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

@@ -14,17 +14,20 @@ package struct DescribeQuorumRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeQuorumRequest.topics")
         try skipTags(frame, &at, "DescribeQuorumRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -35,15 +38,18 @@ package struct DescribeQuorumRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "DescribeQuorumRequest.topics.partitions.partitionIndex")
             try skipTags(frame, &at, "DescribeQuorumRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 5
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeUVarint(0, out, &at)
@@ -56,12 +62,14 @@ package struct DescribeQuorumRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeQuorumRequest.topics.topicName")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 5, "DescribeQuorumRequest.topics.partitions")
             try skipTags(frame, &at, "DescribeQuorumRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
@@ -69,6 +77,7 @@ package struct DescribeQuorumRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -89,6 +98,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.errorCode = try readInt16(frame, &at, "DescribeQuorumResponse.errorCode")
         if version >= 2 {
@@ -101,6 +111,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
         try skipTags(frame, &at, "DescribeQuorumResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 2 || self.nodes.isEmpty, "DescribeQuorumResponse.nodes would be lost")
         var size: Int = 3
@@ -114,6 +125,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.errorCode, out, &at)
         if version >= 2 {
@@ -133,6 +145,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeQuorumResponse.nodes.listeners.name")
             self.host = try readString(frame, &at, flexible: true, "DescribeQuorumResponse.nodes.listeners.host")
@@ -140,6 +153,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeQuorumResponse.nodes.listeners")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.name, flexible: true)
@@ -147,6 +161,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -161,18 +176,21 @@ package struct DescribeQuorumResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "DescribeQuorumResponse.nodes.nodeId")
             self.listeners = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 5, "DescribeQuorumResponse.nodes.listeners")
             try skipTags(frame, &at, "DescribeQuorumResponse.nodes")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += arraySize(self.listeners, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeArray(self.listeners, out, &at, version: version, flexible: true)
@@ -192,6 +210,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "DescribeQuorumResponse.topics.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "DescribeQuorumResponse.topics.partitions.errorCode")
@@ -206,6 +225,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeQuorumResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 23
             if version >= 2 {
@@ -216,6 +236,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -240,6 +261,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.replicaId = try readInt32(frame, &at, "DescribeQuorumResponse.ReplicaState.replicaId")
             if version >= 2 {
@@ -253,6 +275,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeQuorumResponse.ReplicaState")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 2 || self.replicaDirectoryId == UUID128.zero, "DescribeQuorumResponse.ReplicaState.replicaDirectoryId would be lost")
             var size: Int = 13
@@ -265,6 +288,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.replicaId, out, &at)
             if version >= 2 {
@@ -285,12 +309,14 @@ package struct DescribeQuorumResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeQuorumResponse.topics.topicName")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 25, "DescribeQuorumResponse.topics.partitions")
             try skipTags(frame, &at, "DescribeQuorumResponse.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
@@ -298,6 +324,7 @@ package struct DescribeQuorumResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

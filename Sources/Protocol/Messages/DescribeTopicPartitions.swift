@@ -16,6 +16,7 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 2, "DescribeTopicPartitionsRequest.topics")
         self.responsePartitionLimit = try readInt32(frame, &at, "DescribeTopicPartitionsRequest.responsePartitionLimit")
@@ -23,6 +24,7 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
         try skipTags(frame, &at, "DescribeTopicPartitionsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.topics, version: version, flexible: true)
@@ -30,6 +32,7 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeInt32(self.responsePartitionLimit, out, &at)
@@ -43,18 +46,21 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsRequest.cursor.topicName")
             self.partitionIndex = try readInt32(frame, &at, "DescribeTopicPartitionsRequest.cursor.partitionIndex")
             try skipTags(frame, &at, "DescribeTopicPartitionsRequest.cursor")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.topicName, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeInt32(self.partitionIndex, out, &at)
@@ -67,17 +73,20 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsRequest.topics.name")
             try skipTags(frame, &at, "DescribeTopicPartitionsRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeUVarint(0, out, &at)
@@ -96,6 +105,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeTopicPartitionsResponse.throttleTimeMs")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 26, "DescribeTopicPartitionsResponse.topics")
@@ -103,6 +113,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
         try skipTags(frame, &at, "DescribeTopicPartitionsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.topics, version: version, flexible: true)
@@ -110,6 +121,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -123,18 +135,21 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.nextCursor.topicName")
             self.partitionIndex = try readInt32(frame, &at, "DescribeTopicPartitionsResponse.nextCursor.partitionIndex")
             try skipTags(frame, &at, "DescribeTopicPartitionsResponse.nextCursor")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.topicName, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeInt32(self.partitionIndex, out, &at)
@@ -155,6 +170,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions.errorCode")
             self.partitionIndex = try readInt32(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions.partitionIndex")
@@ -168,6 +184,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 15
             size += integersSize(self.replicaNodes, flexible: true)
@@ -178,6 +195,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeInt32(self.partitionIndex, out, &at)
@@ -202,6 +220,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "DescribeTopicPartitionsResponse.topics.errorCode")
             self.name = try readNullableString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.name")
@@ -212,6 +231,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeTopicPartitionsResponse.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 24
             size += nullableStringSize(self.name, flexible: true)
@@ -219,6 +239,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.name, out, &at, flexible: true)

@@ -13,17 +13,20 @@ package struct DescribeTransactionsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.transactionalIds = try readStrings(frame, &at, flexible: true, "DescribeTransactionsRequest.transactionalIds")
         try skipTags(frame, &at, "DescribeTransactionsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringsSize(self.transactionalIds, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.transactionalIds, out, &at, flexible: true)
         writeUVarint(0, out, &at)
@@ -40,18 +43,21 @@ package struct DescribeTransactionsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeTransactionsResponse.throttleTimeMs")
         self.transactionStates = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 28, "DescribeTransactionsResponse.transactionStates")
         try skipTags(frame, &at, "DescribeTransactionsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.transactionStates, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.transactionStates, out, &at, version: version, flexible: true)
@@ -64,12 +70,14 @@ package struct DescribeTransactionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topic = try readString(frame, &at, flexible: true, "DescribeTransactionsResponse.transactionStates.topics.topic")
             self.partitions = try readIntegers(frame, &at, flexible: true, "DescribeTransactionsResponse.transactionStates.topics.partitions")
             try skipTags(frame, &at, "DescribeTransactionsResponse.transactionStates.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topic, flexible: true)
@@ -77,6 +85,7 @@ package struct DescribeTransactionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topic, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -96,6 +105,7 @@ package struct DescribeTransactionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "DescribeTransactionsResponse.transactionStates.errorCode")
             self.transactionalId = try readString(frame, &at, flexible: true, "DescribeTransactionsResponse.transactionStates.transactionalId")
@@ -108,6 +118,7 @@ package struct DescribeTransactionsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeTransactionsResponse.transactionStates")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 25
             size += stringSize(self.transactionalId, flexible: true)
@@ -116,6 +127,7 @@ package struct DescribeTransactionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeString(self.transactionalId, out, &at, flexible: true)

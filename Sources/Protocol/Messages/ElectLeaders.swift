@@ -15,6 +15,7 @@ package struct ElectLeadersRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         if version >= 1 {
@@ -27,6 +28,7 @@ package struct ElectLeadersRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.electionType == 0, "ElectLeadersRequest.electionType would be lost")
         let flexible: Bool = version >= 2
@@ -41,6 +43,7 @@ package struct ElectLeadersRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         if version >= 1 {
@@ -59,6 +62,7 @@ package struct ElectLeadersRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.topic = try readString(frame, &at, flexible: flexible, "ElectLeadersRequest.topicPartitions.topic")
@@ -68,6 +72,7 @@ package struct ElectLeadersRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -79,6 +84,7 @@ package struct ElectLeadersRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.topic, out, &at, flexible: flexible)
@@ -101,6 +107,7 @@ package struct ElectLeadersResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "ElectLeadersResponse.throttleTimeMs")
@@ -113,6 +120,7 @@ package struct ElectLeadersResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.errorCode == 0, "ElectLeadersResponse.errorCode would be lost")
         let flexible: Bool = version >= 2
@@ -127,6 +135,7 @@ package struct ElectLeadersResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -146,6 +155,7 @@ package struct ElectLeadersResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.partitionId = try readInt32(frame, &at, "ElectLeadersResponse.replicaElectionResults.partitionResult.partitionId")
@@ -156,6 +166,7 @@ package struct ElectLeadersResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 6
@@ -166,6 +177,7 @@ package struct ElectLeadersResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt32(self.partitionId, out, &at)
@@ -183,6 +195,7 @@ package struct ElectLeadersResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.topic = try readString(frame, &at, flexible: flexible, "ElectLeadersResponse.replicaElectionResults.topic")
@@ -192,6 +205,7 @@ package struct ElectLeadersResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -203,6 +217,7 @@ package struct ElectLeadersResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.topic, out, &at, flexible: flexible)

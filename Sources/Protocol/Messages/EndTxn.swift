@@ -16,6 +16,7 @@ package struct EndTxnRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.transactionalId = try readString(frame, &at, flexible: flexible, "EndTxnRequest.transactionalId")
@@ -27,6 +28,7 @@ package struct EndTxnRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 11
@@ -37,6 +39,7 @@ package struct EndTxnRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeString(self.transactionalId, out, &at, flexible: flexible)
@@ -61,6 +64,7 @@ package struct EndTxnResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.throttleTimeMs = try readInt32(frame, &at, "EndTxnResponse.throttleTimeMs")
@@ -74,6 +78,7 @@ package struct EndTxnResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 6
@@ -86,6 +91,7 @@ package struct EndTxnResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeInt32(self.throttleTimeMs, out, &at)

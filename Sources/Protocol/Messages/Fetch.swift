@@ -25,6 +25,7 @@ package struct FetchRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 12
         if version <= 14 {
@@ -65,6 +66,7 @@ package struct FetchRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version <= 14 || self.replicaId == -1, "FetchRequest.replicaId would be lost")
         assert(version >= 15 || self.replicaState == ReplicaState(), "FetchRequest.replicaState would be lost")
@@ -102,6 +104,7 @@ package struct FetchRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 12
         if version <= 14 {
@@ -154,6 +157,7 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
             self.partition = try readInt32(frame, &at, "FetchRequest.topics.partitions.partition")
@@ -184,6 +188,7 @@ package struct FetchRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 12 || self.lastFetchedEpoch == -1, "FetchRequest.topics.partitions.lastFetchedEpoch would be lost")
             let flexible: Bool = version >= 12
@@ -209,6 +214,7 @@ package struct FetchRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 12
             writeInt32(self.partition, out, &at)
@@ -247,6 +253,7 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
             if version <= 12 {
@@ -261,6 +268,7 @@ package struct FetchRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 12
             var size: Int = 0
@@ -277,6 +285,7 @@ package struct FetchRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 12
             if version <= 12 {
@@ -299,6 +308,7 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
             if version <= 12 {
@@ -313,6 +323,7 @@ package struct FetchRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 12
             var size: Int = 0
@@ -329,6 +340,7 @@ package struct FetchRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 12
             if version <= 12 {
@@ -350,16 +362,19 @@ package struct FetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.replicaId = try readInt32(frame, &at, "FetchRequest.replicaState.replicaId")
             self.replicaEpoch = try readInt64(frame, &at, "FetchRequest.replicaState.replicaEpoch")
             try skipTags(frame, &at, "FetchRequest.replicaState")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.replicaId, out, &at)
             writeInt64(self.replicaEpoch, out, &at)
@@ -381,6 +396,7 @@ package struct FetchResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 12
         if version >= 1 {
@@ -405,6 +421,7 @@ package struct FetchResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 7 || self.sessionId == 0, "FetchResponse.sessionId would be lost")
         assert(version >= 16 || self.nodeEndpoints.isEmpty, "FetchResponse.nodeEndpoints would be lost")
@@ -426,6 +443,7 @@ package struct FetchResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 12
         if version >= 1 {
@@ -453,6 +471,7 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
             self.producerId = try readInt64(frame, &at, "FetchResponse.responses.partitions.abortedTransactions.producerId")
@@ -462,6 +481,7 @@ package struct FetchResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 12
             var size: Int = 16
@@ -471,6 +491,7 @@ package struct FetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 12
             writeInt64(self.producerId, out, &at)
@@ -487,16 +508,19 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "FetchResponse.responses.partitions.divergingEpoch.epoch")
             self.endOffset = try readInt64(frame, &at, "FetchResponse.responses.partitions.divergingEpoch.endOffset")
             try skipTags(frame, &at, "FetchResponse.responses.partitions.divergingEpoch")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeInt64(self.endOffset, out, &at)
@@ -511,6 +535,7 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
             if version <= 12 {
@@ -525,6 +550,7 @@ package struct FetchResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 12
             var size: Int = 0
@@ -541,6 +567,7 @@ package struct FetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 12
             if version <= 12 {
@@ -562,16 +589,19 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "FetchResponse.responses.partitions.currentLeader.leaderId")
             self.leaderEpoch = try readInt32(frame, &at, "FetchResponse.responses.partitions.currentLeader.leaderEpoch")
             try skipTags(frame, &at, "FetchResponse.responses.partitions.currentLeader")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 9
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.leaderId, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -587,6 +617,7 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "FetchResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "FetchResponse.nodeEndpoints.host")
@@ -595,6 +626,7 @@ package struct FetchResponse: VersionedMessage {
             try skipTags(frame, &at, "FetchResponse.nodeEndpoints")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 9
             size += stringSize(self.host, flexible: true)
@@ -602,6 +634,7 @@ package struct FetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -626,6 +659,7 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 12
             self.partitionIndex = try readInt32(frame, &at, "FetchResponse.responses.partitions.partitionIndex")
@@ -662,6 +696,7 @@ package struct FetchResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 12 || self.divergingEpoch == EpochEndOffset(), "FetchResponse.responses.partitions.divergingEpoch would be lost")
             assert(version >= 12 || self.currentLeader == LeaderIdAndEpoch(), "FetchResponse.responses.partitions.currentLeader would be lost")
@@ -697,6 +732,7 @@ package struct FetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 12
             writeInt32(self.partitionIndex, out, &at)
@@ -743,16 +779,19 @@ package struct FetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.endOffset = try readInt64(frame, &at, "FetchResponse.responses.partitions.snapshotId.endOffset")
             self.epoch = try readInt32(frame, &at, "FetchResponse.responses.partitions.snapshotId.epoch")
             try skipTags(frame, &at, "FetchResponse.responses.partitions.snapshotId")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.endOffset, out, &at)
             writeInt32(self.epoch, out, &at)

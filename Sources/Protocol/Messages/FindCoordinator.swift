@@ -15,6 +15,7 @@ package struct FindCoordinatorRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version <= 3 {
@@ -31,6 +32,7 @@ package struct FindCoordinatorRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version <= 3 || self.key.isEmpty, "FindCoordinatorRequest.key would be lost")
         assert(version >= 1 || self.keyType == 0, "FindCoordinatorRequest.keyType would be lost")
@@ -52,6 +54,7 @@ package struct FindCoordinatorRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version <= 3 {
@@ -84,6 +87,7 @@ package struct FindCoordinatorResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -108,6 +112,7 @@ package struct FindCoordinatorResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version <= 3 || self.errorCode == 0, "FindCoordinatorResponse.errorCode would be lost")
         assert(version <= 3 || self.nodeId == 0, "FindCoordinatorResponse.nodeId would be lost")
@@ -138,6 +143,7 @@ package struct FindCoordinatorResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -172,6 +178,7 @@ package struct FindCoordinatorResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "FindCoordinatorResponse.coordinators.key")
             self.nodeId = try readInt32(frame, &at, "FindCoordinatorResponse.coordinators.nodeId")
@@ -182,6 +189,7 @@ package struct FindCoordinatorResponse: VersionedMessage {
             try skipTags(frame, &at, "FindCoordinatorResponse.coordinators")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 11
             size += stringSize(self.key, flexible: true)
@@ -190,6 +198,7 @@ package struct FindCoordinatorResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeInt32(self.nodeId, out, &at)

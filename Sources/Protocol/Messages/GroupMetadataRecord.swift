@@ -13,16 +13,19 @@ package struct GroupMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.group = try readString(frame, &at, flexible: false, "GroupMetadataKey.group")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.group, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.group, out, &at, flexible: false)
     }
@@ -44,6 +47,7 @@ package struct GroupMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.protocolType = try readString(frame, &at, flexible: flexible, "GroupMetadataValue.protocolType")
@@ -59,6 +63,7 @@ package struct GroupMetadataValue: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 4
@@ -75,6 +80,7 @@ package struct GroupMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeString(self.protocolType, out, &at, flexible: flexible)
@@ -102,6 +108,7 @@ package struct GroupMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.memberId = try readString(frame, &at, flexible: flexible, "GroupMetadataValue.MemberMetadata.memberId")
@@ -121,6 +128,7 @@ package struct GroupMetadataValue: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 4
@@ -141,6 +149,7 @@ package struct GroupMetadataValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.memberId, out, &at, flexible: flexible)

@@ -16,6 +16,7 @@ package struct HeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.groupId = try readString(frame, &at, flexible: flexible, "HeartbeatRequest.groupId")
@@ -29,6 +30,7 @@ package struct HeartbeatRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.groupInstanceId == nil, "HeartbeatRequest.groupInstanceId would be lost")
         let flexible: Bool = version >= 4
@@ -44,6 +46,7 @@ package struct HeartbeatRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeString(self.groupId, out, &at, flexible: flexible)
@@ -68,6 +71,7 @@ package struct HeartbeatResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 1 {
@@ -79,6 +83,7 @@ package struct HeartbeatResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 2
@@ -91,6 +96,7 @@ package struct HeartbeatResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 1 {

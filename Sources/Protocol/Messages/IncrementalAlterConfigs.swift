@@ -14,6 +14,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.resources = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 4, "IncrementalAlterConfigsRequest.resources")
@@ -23,6 +24,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 1
@@ -33,6 +35,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeArray(self.resources, out, &at, version: version, flexible: flexible)
@@ -49,6 +52,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.resourceType = try readInt8(frame, &at, "IncrementalAlterConfigsRequest.resources.resourceType")
@@ -59,6 +63,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 1
@@ -70,6 +75,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt8(self.resourceType, out, &at)
@@ -88,6 +94,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.name = try readString(frame, &at, flexible: flexible, "IncrementalAlterConfigsRequest.resources.configs.name")
@@ -98,6 +105,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 1
@@ -109,6 +117,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.name, out, &at, flexible: flexible)
@@ -131,6 +140,7 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.throttleTimeMs = try readInt32(frame, &at, "IncrementalAlterConfigsResponse.throttleTimeMs")
@@ -140,6 +150,7 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 4
@@ -150,6 +161,7 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeInt32(self.throttleTimeMs, out, &at)
@@ -167,6 +179,7 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.errorCode = try readInt16(frame, &at, "IncrementalAlterConfigsResponse.responses.errorCode")
@@ -178,6 +191,7 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 3
@@ -189,6 +203,7 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt16(self.errorCode, out, &at)

@@ -18,6 +18,7 @@ package struct InitProducerIdRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.transactionalId = try readNullableString(frame, &at, flexible: flexible, "InitProducerIdRequest.transactionalId")
@@ -35,6 +36,7 @@ package struct InitProducerIdRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.producerId == -1, "InitProducerIdRequest.producerId would be lost")
         assert(version >= 3 || self.producerEpoch == -1, "InitProducerIdRequest.producerEpoch would be lost")
@@ -55,6 +57,7 @@ package struct InitProducerIdRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeNullableString(self.transactionalId, out, &at, flexible: flexible)
@@ -87,6 +90,7 @@ package struct InitProducerIdResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "InitProducerIdResponse.throttleTimeMs")
@@ -102,6 +106,7 @@ package struct InitProducerIdResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 6 || self.ongoingTxnProducerId == -1, "InitProducerIdResponse.ongoingTxnProducerId would be lost")
         assert(version >= 6 || self.ongoingTxnProducerEpoch == -1, "InitProducerIdResponse.ongoingTxnProducerEpoch would be lost")
@@ -116,6 +121,7 @@ package struct InitProducerIdResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)

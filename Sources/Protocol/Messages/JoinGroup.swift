@@ -20,6 +20,7 @@ package struct JoinGroupRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
         self.groupId = try readString(frame, &at, flexible: flexible, "JoinGroupRequest.groupId")
@@ -41,6 +42,7 @@ package struct JoinGroupRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 5 || self.groupInstanceId == nil, "JoinGroupRequest.groupInstanceId would be lost")
         let flexible: Bool = version >= 6
@@ -64,6 +66,7 @@ package struct JoinGroupRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 6
         writeString(self.groupId, out, &at, flexible: flexible)
@@ -91,6 +94,7 @@ package struct JoinGroupRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.name = try readString(frame, &at, flexible: flexible, "JoinGroupRequest.protocols.name")
@@ -100,6 +104,7 @@ package struct JoinGroupRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 0
@@ -111,6 +116,7 @@ package struct JoinGroupRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeString(self.name, out, &at, flexible: flexible)
@@ -139,6 +145,7 @@ package struct JoinGroupResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
         if version >= 2 {
@@ -165,6 +172,7 @@ package struct JoinGroupResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 9 || !self.skipAssignment, "JoinGroupResponse.skipAssignment would be lost")
         let flexible: Bool = version >= 6
@@ -188,6 +196,7 @@ package struct JoinGroupResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 6
         if version >= 2 {
@@ -221,6 +230,7 @@ package struct JoinGroupResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.memberId = try readString(frame, &at, flexible: flexible, "JoinGroupResponse.members.memberId")
@@ -233,6 +243,7 @@ package struct JoinGroupResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 0
@@ -247,6 +258,7 @@ package struct JoinGroupResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeString(self.memberId, out, &at, flexible: flexible)

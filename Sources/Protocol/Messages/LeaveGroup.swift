@@ -15,6 +15,7 @@ package struct LeaveGroupRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.groupId = try readString(frame, &at, flexible: flexible, "LeaveGroupRequest.groupId")
@@ -29,6 +30,7 @@ package struct LeaveGroupRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version <= 2 || self.memberId.isEmpty, "LeaveGroupRequest.memberId would be lost")
         assert(version >= 3 || self.members.isEmpty, "LeaveGroupRequest.members would be lost")
@@ -47,6 +49,7 @@ package struct LeaveGroupRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeString(self.groupId, out, &at, flexible: flexible)
@@ -68,6 +71,7 @@ package struct LeaveGroupRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.memberId = try readString(frame, &at, flexible: flexible, "LeaveGroupRequest.members.memberId")
@@ -80,6 +84,7 @@ package struct LeaveGroupRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 0
@@ -94,6 +99,7 @@ package struct LeaveGroupRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.memberId, out, &at, flexible: flexible)
@@ -119,6 +125,7 @@ package struct LeaveGroupResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 1 {
@@ -133,6 +140,7 @@ package struct LeaveGroupResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.members.isEmpty, "LeaveGroupResponse.members would be lost")
         let flexible: Bool = version >= 4
@@ -149,6 +157,7 @@ package struct LeaveGroupResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 1 {
@@ -170,6 +179,7 @@ package struct LeaveGroupResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.memberId = try readString(frame, &at, flexible: flexible, "LeaveGroupResponse.members.memberId")
@@ -180,6 +190,7 @@ package struct LeaveGroupResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 2
@@ -191,6 +202,7 @@ package struct LeaveGroupResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.memberId, out, &at, flexible: flexible)

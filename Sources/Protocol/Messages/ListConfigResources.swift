@@ -13,6 +13,7 @@ package struct ListConfigResourcesRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         if version >= 1 {
             self.resourceTypes = try readIntegers(frame, &at, flexible: true, "ListConfigResourcesRequest.resourceTypes")
@@ -20,6 +21,7 @@ package struct ListConfigResourcesRequest: RequestMessage {
         try skipTags(frame, &at, "ListConfigResourcesRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.resourceTypes.isEmpty, "ListConfigResourcesRequest.resourceTypes would be lost")
         var size: Int = 1
@@ -29,6 +31,7 @@ package struct ListConfigResourcesRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         if version >= 1 {
             writeIntegers(self.resourceTypes, out, &at, flexible: true)
@@ -48,6 +51,7 @@ package struct ListConfigResourcesResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ListConfigResourcesResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ListConfigResourcesResponse.errorCode")
@@ -55,12 +59,14 @@ package struct ListConfigResourcesResponse: VersionedMessage {
         try skipTags(frame, &at, "ListConfigResourcesResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += arraySize(self.configResources, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -74,6 +80,7 @@ package struct ListConfigResourcesResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.resourceName = try readString(frame, &at, flexible: true, "ListConfigResourcesResponse.configResources.resourceName")
             if version >= 1 {
@@ -82,6 +89,7 @@ package struct ListConfigResourcesResponse: VersionedMessage {
             try skipTags(frame, &at, "ListConfigResourcesResponse.configResources")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.resourceName, flexible: true)
@@ -91,6 +99,7 @@ package struct ListConfigResourcesResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.resourceName, out, &at, flexible: true)
             if version >= 1 {

@@ -14,6 +14,7 @@ package struct ListGroupsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 4 {
@@ -27,6 +28,7 @@ package struct ListGroupsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 4 || self.statesFilter.isEmpty, "ListGroupsRequest.statesFilter would be lost")
         assert(version >= 5 || self.typesFilter.isEmpty, "ListGroupsRequest.typesFilter would be lost")
@@ -44,6 +46,7 @@ package struct ListGroupsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 4 {
@@ -69,6 +72,7 @@ package struct ListGroupsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -81,6 +85,7 @@ package struct ListGroupsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 2
@@ -94,6 +99,7 @@ package struct ListGroupsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         if version >= 1 {
@@ -114,6 +120,7 @@ package struct ListGroupsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.groupId = try readString(frame, &at, flexible: flexible, "ListGroupsResponse.groups.groupId")
@@ -129,6 +136,7 @@ package struct ListGroupsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 0
@@ -146,6 +154,7 @@ package struct ListGroupsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeString(self.groupId, out, &at, flexible: flexible)

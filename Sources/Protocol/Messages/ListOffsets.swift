@@ -16,6 +16,7 @@ package struct ListOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
         self.replicaId = try readInt32(frame, &at, "ListOffsetsRequest.replicaId")
@@ -31,6 +32,7 @@ package struct ListOffsetsRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 2 || self.isolationLevel == 0, "ListOffsetsRequest.isolationLevel would be lost")
         let flexible: Bool = version >= 6
@@ -48,6 +50,7 @@ package struct ListOffsetsRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 6
         writeInt32(self.replicaId, out, &at)
@@ -70,6 +73,7 @@ package struct ListOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.partitionIndex = try readInt32(frame, &at, "ListOffsetsRequest.topics.partitions.partitionIndex")
@@ -82,6 +86,7 @@ package struct ListOffsetsRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 12
@@ -94,6 +99,7 @@ package struct ListOffsetsRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeInt32(self.partitionIndex, out, &at)
@@ -113,6 +119,7 @@ package struct ListOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.name = try readString(frame, &at, flexible: flexible, "ListOffsetsRequest.topics.name")
@@ -122,6 +129,7 @@ package struct ListOffsetsRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 0
@@ -133,6 +141,7 @@ package struct ListOffsetsRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeString(self.name, out, &at, flexible: flexible)
@@ -154,6 +163,7 @@ package struct ListOffsetsResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
         if version >= 2 {
@@ -165,6 +175,7 @@ package struct ListOffsetsResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 6
         var size: Int = 0
@@ -178,6 +189,7 @@ package struct ListOffsetsResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 6
         if version >= 2 {
@@ -198,6 +210,7 @@ package struct ListOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.partitionIndex = try readInt32(frame, &at, "ListOffsetsResponse.topics.partitions.partitionIndex")
@@ -214,6 +227,7 @@ package struct ListOffsetsResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.timestamp == -1, "ListOffsetsResponse.topics.partitions.timestamp would be lost")
             assert(version >= 1 || self.offset == -1, "ListOffsetsResponse.topics.partitions.offset would be lost")
@@ -232,6 +246,7 @@ package struct ListOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeInt32(self.partitionIndex, out, &at)
@@ -255,6 +270,7 @@ package struct ListOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.name = try readString(frame, &at, flexible: flexible, "ListOffsetsResponse.topics.name")
@@ -264,6 +280,7 @@ package struct ListOffsetsResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 0
@@ -275,6 +292,7 @@ package struct ListOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeString(self.name, out, &at, flexible: flexible)

@@ -14,18 +14,21 @@ package struct ListPartitionReassignmentsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.timeoutMs = try readInt32(frame, &at, "ListPartitionReassignmentsRequest.timeoutMs")
         self.topics = try readNullableArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "ListPartitionReassignmentsRequest.topics")
         try skipTags(frame, &at, "ListPartitionReassignmentsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.timeoutMs, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -38,12 +41,14 @@ package struct ListPartitionReassignmentsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ListPartitionReassignmentsRequest.topics.name")
             self.partitionIndexes = try readIntegers(frame, &at, flexible: true, "ListPartitionReassignmentsRequest.topics.partitionIndexes")
             try skipTags(frame, &at, "ListPartitionReassignmentsRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -51,6 +56,7 @@ package struct ListPartitionReassignmentsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeIntegers(self.partitionIndexes, out, &at, flexible: true)
@@ -71,6 +77,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ListPartitionReassignmentsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ListPartitionReassignmentsResponse.errorCode")
@@ -79,6 +86,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
         try skipTags(frame, &at, "ListPartitionReassignmentsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -86,6 +94,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -102,6 +111,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ListPartitionReassignmentsResponse.topics.partitions.partitionIndex")
             self.replicas = try readIntegers(frame, &at, flexible: true, "ListPartitionReassignmentsResponse.topics.partitions.replicas")
@@ -110,6 +120,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
             try skipTags(frame, &at, "ListPartitionReassignmentsResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += integersSize(self.replicas, flexible: true)
@@ -118,6 +129,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeIntegers(self.replicas, out, &at, flexible: true)
@@ -133,12 +145,14 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ListPartitionReassignmentsResponse.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "ListPartitionReassignmentsResponse.topics.partitions")
             try skipTags(frame, &at, "ListPartitionReassignmentsResponse.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -146,6 +160,7 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

@@ -16,6 +16,7 @@ package struct ListTransactionsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.stateFilters = try readStrings(frame, &at, flexible: true, "ListTransactionsRequest.stateFilters")
         self.producerIdFilters = try readIntegers(frame, &at, flexible: true, "ListTransactionsRequest.producerIdFilters")
@@ -28,6 +29,7 @@ package struct ListTransactionsRequest: RequestMessage {
         try skipTags(frame, &at, "ListTransactionsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.durationFilter == -1, "ListTransactionsRequest.durationFilter would be lost")
         assert(version >= 2 || self.transactionalIdPattern == nil, "ListTransactionsRequest.transactionalIdPattern would be lost")
@@ -43,6 +45,7 @@ package struct ListTransactionsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.stateFilters, out, &at, flexible: true)
         writeIntegers(self.producerIdFilters, out, &at, flexible: true)
@@ -68,6 +71,7 @@ package struct ListTransactionsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ListTransactionsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ListTransactionsResponse.errorCode")
@@ -76,6 +80,7 @@ package struct ListTransactionsResponse: VersionedMessage {
         try skipTags(frame, &at, "ListTransactionsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += stringsSize(self.unknownStateFilters, flexible: true)
@@ -83,6 +88,7 @@ package struct ListTransactionsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -98,6 +104,7 @@ package struct ListTransactionsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.transactionalId = try readString(frame, &at, flexible: true, "ListTransactionsResponse.transactionStates.transactionalId")
             self.producerId = try readInt64(frame, &at, "ListTransactionsResponse.transactionStates.producerId")
@@ -105,6 +112,7 @@ package struct ListTransactionsResponse: VersionedMessage {
             try skipTags(frame, &at, "ListTransactionsResponse.transactionStates")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 9
             size += stringSize(self.transactionalId, flexible: true)
@@ -112,6 +120,7 @@ package struct ListTransactionsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.transactionalId, out, &at, flexible: true)
             writeInt64(self.producerId, out, &at)

@@ -17,6 +17,7 @@ package struct MetadataRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 9
         if version >= 1 {
@@ -38,6 +39,7 @@ package struct MetadataRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 4 || self.allowAutoTopicCreation, "MetadataRequest.allowAutoTopicCreation would be lost")
         assert((version >= 8 && version <= 10) || !self.includeClusterAuthorizedOperations, "MetadataRequest.includeClusterAuthorizedOperations would be lost")
@@ -60,6 +62,7 @@ package struct MetadataRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 9
         if version >= 1 {
@@ -87,6 +90,7 @@ package struct MetadataRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             if version >= 10 {
@@ -102,6 +106,7 @@ package struct MetadataRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 0
@@ -115,6 +120,7 @@ package struct MetadataRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             if version >= 10 {
@@ -147,6 +153,7 @@ package struct MetadataResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 9
         if version >= 3 {
@@ -171,6 +178,7 @@ package struct MetadataResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert((version >= 8 && version <= 10) || self.clusterAuthorizedOperations == -2147483648, "MetadataResponse.clusterAuthorizedOperations would be lost")
         let flexible: Bool = version >= 9
@@ -198,6 +206,7 @@ package struct MetadataResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 9
         if version >= 3 {
@@ -230,6 +239,7 @@ package struct MetadataResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             self.nodeId = try readInt32(frame, &at, "MetadataResponse.brokers.nodeId")
@@ -243,6 +253,7 @@ package struct MetadataResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 8
@@ -256,6 +267,7 @@ package struct MetadataResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             writeInt32(self.nodeId, out, &at)
@@ -281,6 +293,7 @@ package struct MetadataResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             self.errorCode = try readInt16(frame, &at, "MetadataResponse.topics.partitions.errorCode")
@@ -299,6 +312,7 @@ package struct MetadataResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 10
@@ -316,6 +330,7 @@ package struct MetadataResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             writeInt16(self.errorCode, out, &at)
@@ -345,6 +360,7 @@ package struct MetadataResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             self.errorCode = try readInt16(frame, &at, "MetadataResponse.topics.errorCode")
@@ -368,6 +384,7 @@ package struct MetadataResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 8 || self.topicAuthorizedOperations == -2147483648, "MetadataResponse.topics.topicAuthorizedOperations would be lost")
             let flexible: Bool = version >= 9
@@ -389,6 +406,7 @@ package struct MetadataResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             writeInt16(self.errorCode, out, &at)

@@ -19,6 +19,7 @@ package struct OffsetCommitRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 8
         self.groupId = try readString(frame, &at, flexible: flexible, "OffsetCommitRequest.groupId")
@@ -38,6 +39,7 @@ package struct OffsetCommitRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 7 || self.groupInstanceId == nil, "OffsetCommitRequest.groupInstanceId would be lost")
         let flexible: Bool = version >= 8
@@ -60,6 +62,7 @@ package struct OffsetCommitRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 8
         writeString(self.groupId, out, &at, flexible: flexible)
@@ -87,6 +90,7 @@ package struct OffsetCommitRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 8
             self.partitionIndex = try readInt32(frame, &at, "OffsetCommitRequest.topics.partitions.partitionIndex")
@@ -100,6 +104,7 @@ package struct OffsetCommitRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 8
             var size: Int = 12
@@ -113,6 +118,7 @@ package struct OffsetCommitRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 8
             writeInt32(self.partitionIndex, out, &at)
@@ -134,6 +140,7 @@ package struct OffsetCommitRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 8
             if version <= 9 {
@@ -148,6 +155,7 @@ package struct OffsetCommitRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 8
             var size: Int = 0
@@ -164,6 +172,7 @@ package struct OffsetCommitRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 8
             if version <= 9 {
@@ -190,6 +199,7 @@ package struct OffsetCommitResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 8
         if version >= 3 {
@@ -201,6 +211,7 @@ package struct OffsetCommitResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 8
         var size: Int = 0
@@ -214,6 +225,7 @@ package struct OffsetCommitResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 8
         if version >= 3 {
@@ -231,6 +243,7 @@ package struct OffsetCommitResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 8
             self.partitionIndex = try readInt32(frame, &at, "OffsetCommitResponse.topics.partitions.partitionIndex")
@@ -240,6 +253,7 @@ package struct OffsetCommitResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 8
             var size: Int = 6
@@ -249,6 +263,7 @@ package struct OffsetCommitResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 8
             writeInt32(self.partitionIndex, out, &at)
@@ -266,6 +281,7 @@ package struct OffsetCommitResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 8
             if version <= 9 {
@@ -280,6 +296,7 @@ package struct OffsetCommitResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 8
             var size: Int = 0
@@ -296,6 +313,7 @@ package struct OffsetCommitResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 8
             if version <= 9 {

@@ -16,12 +16,14 @@ package struct OffsetCommitKey: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.group = try readString(frame, &at, flexible: false, "OffsetCommitKey.group")
         self.topic = try readString(frame, &at, flexible: false, "OffsetCommitKey.topic")
         self.partition = try readInt32(frame, &at, "OffsetCommitKey.partition")
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 4
         size += stringSize(self.group, flexible: false)
@@ -29,6 +31,7 @@ package struct OffsetCommitKey: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.group, out, &at, flexible: false)
         writeString(self.topic, out, &at, flexible: false)
@@ -52,6 +55,7 @@ package struct OffsetCommitValue: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.offset = try readInt64(frame, &at, "OffsetCommitValue.offset")
@@ -77,6 +81,7 @@ package struct OffsetCommitValue: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 16
@@ -96,6 +101,7 @@ package struct OffsetCommitValue: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeInt64(self.offset, out, &at)

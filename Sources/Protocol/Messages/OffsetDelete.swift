@@ -14,11 +14,13 @@ package struct OffsetDeleteRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "OffsetDeleteRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: false, elementSizeMin: 6, "OffsetDeleteRequest.topics")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct OffsetDeleteRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeArray(self.topics, out, &at, version: version, flexible: false)
@@ -36,14 +39,17 @@ package struct OffsetDeleteRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "OffsetDeleteRequest.topics.partitions.partitionIndex")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 4
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
         }
@@ -55,11 +61,13 @@ package struct OffsetDeleteRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: false, "OffsetDeleteRequest.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: false, elementSizeMin: 4, "OffsetDeleteRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 0
             size += stringSize(self.name, flexible: false)
@@ -67,6 +75,7 @@ package struct OffsetDeleteRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: false)
             writeArray(self.partitions, out, &at, version: version, flexible: false)
@@ -85,18 +94,21 @@ package struct OffsetDeleteResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.errorCode = try readInt16(frame, &at, "OffsetDeleteResponse.errorCode")
         self.throttleTimeMs = try readInt32(frame, &at, "OffsetDeleteResponse.throttleTimeMs")
         self.topics = try readArray(frame, &at, version: version, flexible: false, elementSizeMin: 6, "OffsetDeleteResponse.topics")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 6
         size += arraySize(self.topics, version: version, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.errorCode, out, &at)
         writeInt32(self.throttleTimeMs, out, &at)
@@ -109,15 +121,18 @@ package struct OffsetDeleteResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "OffsetDeleteResponse.topics.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "OffsetDeleteResponse.topics.partitions.errorCode")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 6
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -130,11 +145,13 @@ package struct OffsetDeleteResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: false, "OffsetDeleteResponse.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: false, elementSizeMin: 6, "OffsetDeleteResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 0
             size += stringSize(self.name, flexible: false)
@@ -142,6 +159,7 @@ package struct OffsetDeleteResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: false)
             writeArray(self.partitions, out, &at, version: version, flexible: false)

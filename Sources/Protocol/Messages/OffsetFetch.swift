@@ -17,6 +17,7 @@ package struct OffsetFetchRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
         if version <= 7 {
@@ -38,6 +39,7 @@ package struct OffsetFetchRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version <= 7 || self.groupId.isEmpty, "OffsetFetchRequest.groupId would be lost")
         assert(version <= 7 || (self.topics?.isEmpty ?? true), "OffsetFetchRequest.topics would be lost")
@@ -61,6 +63,7 @@ package struct OffsetFetchRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 6
         if version <= 7 {
@@ -90,6 +93,7 @@ package struct OffsetFetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "OffsetFetchRequest.groups.groupId")
             if version >= 9 {
@@ -100,6 +104,7 @@ package struct OffsetFetchRequest: RequestMessage {
             try skipTags(frame, &at, "OffsetFetchRequest.groups")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.groupId, flexible: true)
@@ -111,6 +116,7 @@ package struct OffsetFetchRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.groupId, out, &at, flexible: true)
             if version >= 9 {
@@ -128,6 +134,7 @@ package struct OffsetFetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.name = try readString(frame, &at, flexible: flexible, "OffsetFetchRequest.topics.name")
@@ -137,6 +144,7 @@ package struct OffsetFetchRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 0
@@ -148,6 +156,7 @@ package struct OffsetFetchRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeString(self.name, out, &at, flexible: flexible)
@@ -165,6 +174,7 @@ package struct OffsetFetchRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             if version <= 9 {
                 self.name = try readString(frame, &at, flexible: true, "OffsetFetchRequest.groups.topics.name")
@@ -176,6 +186,7 @@ package struct OffsetFetchRequest: RequestMessage {
             try skipTags(frame, &at, "OffsetFetchRequest.groups.topics")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             if version <= 9 {
@@ -188,6 +199,7 @@ package struct OffsetFetchRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             if version <= 9 {
                 writeString(self.name, out, &at, flexible: true)
@@ -213,6 +225,7 @@ package struct OffsetFetchResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 6
         if version >= 3 {
@@ -232,6 +245,7 @@ package struct OffsetFetchResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version <= 7 || self.topics.isEmpty, "OffsetFetchResponse.topics would be lost")
         assert(version >= 8 || self.groups.isEmpty, "OffsetFetchResponse.groups would be lost")
@@ -255,6 +269,7 @@ package struct OffsetFetchResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 6
         if version >= 3 {
@@ -281,6 +296,7 @@ package struct OffsetFetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "OffsetFetchResponse.groups.groupId")
             self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "OffsetFetchResponse.groups.topics")
@@ -288,6 +304,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             try skipTags(frame, &at, "OffsetFetchResponse.groups")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.groupId, flexible: true)
@@ -295,6 +312,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.groupId, out, &at, flexible: true)
             writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -312,6 +330,7 @@ package struct OffsetFetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.partitionIndex = try readInt32(frame, &at, "OffsetFetchResponse.topics.partitions.partitionIndex")
@@ -326,6 +345,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 14
@@ -339,6 +359,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeInt32(self.partitionIndex, out, &at)
@@ -363,6 +384,7 @@ package struct OffsetFetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "OffsetFetchResponse.groups.topics.partitions.partitionIndex")
             self.committedOffset = try readInt64(frame, &at, "OffsetFetchResponse.groups.topics.partitions.committedOffset")
@@ -372,12 +394,14 @@ package struct OffsetFetchResponse: VersionedMessage {
             try skipTags(frame, &at, "OffsetFetchResponse.groups.topics.partitions")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 19
             size += nullableStringSize(self.metadata, flexible: true)
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt64(self.committedOffset, out, &at)
@@ -394,6 +418,7 @@ package struct OffsetFetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 6
             self.name = try readString(frame, &at, flexible: flexible, "OffsetFetchResponse.topics.name")
@@ -403,6 +428,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 6
             var size: Int = 0
@@ -414,6 +440,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 6
             writeString(self.name, out, &at, flexible: flexible)
@@ -431,6 +458,7 @@ package struct OffsetFetchResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             if version <= 9 {
                 self.name = try readString(frame, &at, flexible: true, "OffsetFetchResponse.groups.topics.name")
@@ -442,6 +470,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             try skipTags(frame, &at, "OffsetFetchResponse.groups.topics")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             if version <= 9 {
@@ -454,6 +483,7 @@ package struct OffsetFetchResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             if version <= 9 {
                 writeString(self.name, out, &at, flexible: true)

@@ -14,6 +14,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 3 {
@@ -25,6 +26,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 0
@@ -38,6 +40,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 3 {
@@ -56,6 +59,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.partition = try readInt32(frame, &at, "OffsetForLeaderEpochRequest.topics.partitions.partition")
@@ -68,6 +72,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 8
@@ -80,6 +85,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeInt32(self.partition, out, &at)
@@ -99,6 +105,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.topic = try readString(frame, &at, flexible: flexible, "OffsetForLeaderEpochRequest.topics.topic")
@@ -108,6 +115,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 0
@@ -119,6 +127,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.topic, out, &at, flexible: flexible)
@@ -140,6 +149,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 2 {
@@ -151,6 +161,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 0
@@ -164,6 +175,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 2 {
@@ -183,6 +195,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.errorCode = try readInt16(frame, &at, "OffsetForLeaderEpochResponse.topics.partitions.errorCode")
@@ -196,6 +209,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 14
@@ -208,6 +222,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeInt16(self.errorCode, out, &at)
@@ -228,6 +243,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.topic = try readString(frame, &at, flexible: flexible, "OffsetForLeaderEpochResponse.topics.topic")
@@ -237,6 +253,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 0
@@ -248,6 +265,7 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.topic, out, &at, flexible: flexible)

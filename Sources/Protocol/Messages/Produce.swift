@@ -17,6 +17,7 @@ package struct ProduceRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 9
         if version >= 3 {
@@ -30,6 +31,7 @@ package struct ProduceRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.transactionalId == nil, "ProduceRequest.transactionalId would be lost")
         let flexible: Bool = version >= 9
@@ -44,6 +46,7 @@ package struct ProduceRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 9
         if version >= 3 {
@@ -63,6 +66,7 @@ package struct ProduceRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             self.index = try readInt32(frame, &at, "ProduceRequest.topicData.partitionData.index")
@@ -72,6 +76,7 @@ package struct ProduceRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 4
@@ -82,6 +87,7 @@ package struct ProduceRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             writeInt32(self.index, out, &at)
@@ -99,6 +105,7 @@ package struct ProduceRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             if version <= 12 {
@@ -113,6 +120,7 @@ package struct ProduceRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 0
@@ -129,6 +137,7 @@ package struct ProduceRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             if version <= 12 {
@@ -156,6 +165,7 @@ package struct ProduceResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 9
         self.responses = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "ProduceResponse.responses")
@@ -176,6 +186,7 @@ package struct ProduceResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 10 || self.nodeEndpoints.isEmpty, "ProduceResponse.nodeEndpoints would be lost")
         let flexible: Bool = version >= 9
@@ -193,6 +204,7 @@ package struct ProduceResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 9
         writeArray(self.responses, out, &at, version: version, flexible: flexible)
@@ -216,6 +228,7 @@ package struct ProduceResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             self.batchIndex = try readInt32(frame, &at, "ProduceResponse.responses.partitionResponses.recordErrors.batchIndex")
@@ -225,6 +238,7 @@ package struct ProduceResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 4
@@ -235,6 +249,7 @@ package struct ProduceResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             writeInt32(self.batchIndex, out, &at)
@@ -251,16 +266,19 @@ package struct ProduceResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "ProduceResponse.responses.partitionResponses.currentLeader.leaderId")
             self.leaderEpoch = try readInt32(frame, &at, "ProduceResponse.responses.partitionResponses.currentLeader.leaderEpoch")
             try skipTags(frame, &at, "ProduceResponse.responses.partitionResponses.currentLeader")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 9
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.leaderId, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -276,6 +294,7 @@ package struct ProduceResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "ProduceResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "ProduceResponse.nodeEndpoints.host")
@@ -284,6 +303,7 @@ package struct ProduceResponse: VersionedMessage {
             try skipTags(frame, &at, "ProduceResponse.nodeEndpoints")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 9
             size += stringSize(self.host, flexible: true)
@@ -291,6 +311,7 @@ package struct ProduceResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -312,6 +333,7 @@ package struct ProduceResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             self.index = try readInt32(frame, &at, "ProduceResponse.responses.partitionResponses.index")
@@ -341,6 +363,7 @@ package struct ProduceResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version >= 10 || self.currentLeader == LeaderIdAndEpoch(), "ProduceResponse.responses.partitionResponses.currentLeader would be lost")
             let flexible: Bool = version >= 9
@@ -364,6 +387,7 @@ package struct ProduceResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             writeInt32(self.index, out, &at)
@@ -398,6 +422,7 @@ package struct ProduceResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 9
             if version <= 12 {
@@ -412,6 +437,7 @@ package struct ProduceResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 9
             var size: Int = 0
@@ -428,6 +454,7 @@ package struct ProduceResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 9
             if version <= 12 {

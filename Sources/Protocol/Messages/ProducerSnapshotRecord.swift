@@ -12,6 +12,7 @@ package struct ProducerSnapshot: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         if version >= 1 {
             self.crc = try readUInt32(frame, &at, "ProducerSnapshot.crc")
@@ -19,6 +20,7 @@ package struct ProducerSnapshot: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.crc == 0, "ProducerSnapshot.crc would be lost")
         assert(version >= 1 || self.producerEntries.isEmpty, "ProducerSnapshot.producerEntries would be lost")
@@ -30,6 +32,7 @@ package struct ProducerSnapshot: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         if version >= 1 {
             writeUInt32(self.crc, out, &at)
@@ -49,6 +52,7 @@ package struct ProducerSnapshot: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.producerId = try readInt64(frame, &at, "ProducerSnapshot.producerEntries.producerId")
             self.epoch = try readInt16(frame, &at, "ProducerSnapshot.producerEntries.epoch")
@@ -60,10 +64,12 @@ package struct ProducerSnapshot: VersionedMessage {
             self.currentTxnFirstOffset = try readInt64(frame, &at, "ProducerSnapshot.producerEntries.currentTxnFirstOffset")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 46
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.producerId, out, &at)
             writeInt16(self.epoch, out, &at)

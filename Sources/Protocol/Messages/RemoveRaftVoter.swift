@@ -16,6 +16,7 @@ package struct RemoveRaftVoterRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clusterId = try readNullableString(frame, &at, flexible: true, "RemoveRaftVoterRequest.clusterId")
         self.voterId = try readInt32(frame, &at, "RemoveRaftVoterRequest.voterId")
@@ -23,12 +24,14 @@ package struct RemoveRaftVoterRequest: RequestMessage {
         try skipTags(frame, &at, "RemoveRaftVoterRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 21
         size += nullableStringSize(self.clusterId, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.clusterId, out, &at, flexible: true)
         writeInt32(self.voterId, out, &at)
@@ -48,6 +51,7 @@ package struct RemoveRaftVoterResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "RemoveRaftVoterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "RemoveRaftVoterResponse.errorCode")
@@ -55,12 +59,14 @@ package struct RemoveRaftVoterResponse: VersionedMessage {
         try skipTags(frame, &at, "RemoveRaftVoterResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

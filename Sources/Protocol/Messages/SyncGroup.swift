@@ -19,6 +19,7 @@ package struct SyncGroupRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.groupId = try readString(frame, &at, flexible: flexible, "SyncGroupRequest.groupId")
@@ -37,6 +38,7 @@ package struct SyncGroupRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.groupInstanceId == nil, "SyncGroupRequest.groupInstanceId would be lost")
         let flexible: Bool = version >= 4
@@ -57,6 +59,7 @@ package struct SyncGroupRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeString(self.groupId, out, &at, flexible: flexible)
@@ -81,6 +84,7 @@ package struct SyncGroupRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.memberId = try readString(frame, &at, flexible: flexible, "SyncGroupRequest.assignments.memberId")
@@ -90,6 +94,7 @@ package struct SyncGroupRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 0
@@ -101,6 +106,7 @@ package struct SyncGroupRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.memberId, out, &at, flexible: flexible)
@@ -125,6 +131,7 @@ package struct SyncGroupResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         if version >= 1 {
@@ -141,6 +148,7 @@ package struct SyncGroupResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 2
@@ -158,6 +166,7 @@ package struct SyncGroupResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         if version >= 1 {

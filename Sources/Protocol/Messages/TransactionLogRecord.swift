@@ -13,16 +13,19 @@ package struct TransactionLogKey: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.transactionalId = try readString(frame, &at, flexible: false, "TransactionLogKey.transactionalId")
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.transactionalId, flexible: false)
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.transactionalId, out, &at, flexible: false)
     }
@@ -49,6 +52,7 @@ package struct TransactionLogValue: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.producerId = try readInt64(frame, &at, "TransactionLogValue.producerId")
@@ -78,6 +82,7 @@ package struct TransactionLogValue: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.previousProducerId == -1, "TransactionLogValue.previousProducerId would be lost")
         assert(version >= 1 || self.nextProducerId == -1, "TransactionLogValue.nextProducerId would be lost")
@@ -104,6 +109,7 @@ package struct TransactionLogValue: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeInt64(self.producerId, out, &at)
@@ -145,6 +151,7 @@ package struct TransactionLogValue: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.topic = try readString(frame, &at, flexible: flexible, "TransactionLogValue.transactionPartitions.topic")
@@ -154,6 +161,7 @@ package struct TransactionLogValue: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -165,6 +173,7 @@ package struct TransactionLogValue: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.topic, out, &at, flexible: flexible)

@@ -21,6 +21,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.transactionalId = try readString(frame, &at, flexible: flexible, "TxnOffsetCommitRequest.transactionalId")
@@ -38,6 +39,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.generationIdOrMemberEpoch == -1, "TxnOffsetCommitRequest.generationIdOrMemberEpoch would be lost")
         assert(version >= 3 || self.memberId.isEmpty, "TxnOffsetCommitRequest.memberId would be lost")
@@ -58,6 +60,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeString(self.transactionalId, out, &at, flexible: flexible)
@@ -83,6 +86,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.partitionIndex = try readInt32(frame, &at, "TxnOffsetCommitRequest.topics.partitions.partitionIndex")
@@ -96,6 +100,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 12
@@ -109,6 +114,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeInt32(self.partitionIndex, out, &at)
@@ -130,6 +136,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             if version <= 5 {
@@ -144,6 +151,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 0
@@ -160,6 +168,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             if version <= 5 {
@@ -186,6 +195,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 3
         self.throttleTimeMs = try readInt32(frame, &at, "TxnOffsetCommitResponse.throttleTimeMs")
@@ -195,6 +205,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 3
         var size: Int = 4
@@ -205,6 +216,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 3
         writeInt32(self.throttleTimeMs, out, &at)
@@ -220,6 +232,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             self.partitionIndex = try readInt32(frame, &at, "TxnOffsetCommitResponse.topics.partitions.partitionIndex")
@@ -229,6 +242,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 6
@@ -238,6 +252,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             writeInt32(self.partitionIndex, out, &at)
@@ -255,6 +270,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 3
             if version <= 5 {
@@ -269,6 +285,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 3
             var size: Int = 0
@@ -285,6 +302,7 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 3
             if version <= 5 {

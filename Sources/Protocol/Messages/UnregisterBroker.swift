@@ -13,15 +13,18 @@ package struct UnregisterBrokerRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "UnregisterBrokerRequest.brokerId")
         try skipTags(frame, &at, "UnregisterBrokerRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 5
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.brokerId, out, &at)
         writeUVarint(0, out, &at)
@@ -39,6 +42,7 @@ package struct UnregisterBrokerResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "UnregisterBrokerResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "UnregisterBrokerResponse.errorCode")
@@ -46,12 +50,14 @@ package struct UnregisterBrokerResponse: VersionedMessage {
         try skipTags(frame, &at, "UnregisterBrokerResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

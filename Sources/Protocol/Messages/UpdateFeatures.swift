@@ -15,6 +15,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.timeoutMs = try readInt32(frame, &at, "UpdateFeaturesRequest.timeoutMs")
         self.featureUpdates = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 5, "UpdateFeaturesRequest.featureUpdates")
@@ -24,6 +25,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
         try skipTags(frame, &at, "UpdateFeaturesRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || !self.validateOnly, "UpdateFeaturesRequest.validateOnly would be lost")
         var size: Int = 5
@@ -34,6 +36,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.timeoutMs, out, &at)
         writeArray(self.featureUpdates, out, &at, version: version, flexible: true)
@@ -51,6 +54,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.feature = try readString(frame, &at, flexible: true, "UpdateFeaturesRequest.featureUpdates.feature")
             self.maxVersionLevel = try readInt16(frame, &at, "UpdateFeaturesRequest.featureUpdates.maxVersionLevel")
@@ -63,6 +67,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
             try skipTags(frame, &at, "UpdateFeaturesRequest.featureUpdates")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version <= 0 || !self.allowDowngrade, "UpdateFeaturesRequest.featureUpdates.allowDowngrade would be lost")
             assert(version >= 1 || self.upgradeType == 1, "UpdateFeaturesRequest.featureUpdates.upgradeType would be lost")
@@ -77,6 +82,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.feature, out, &at, flexible: true)
             writeInt16(self.maxVersionLevel, out, &at)
@@ -103,6 +109,7 @@ package struct UpdateFeaturesResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "UpdateFeaturesResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "UpdateFeaturesResponse.errorCode")
@@ -113,6 +120,7 @@ package struct UpdateFeaturesResponse: VersionedMessage {
         try skipTags(frame, &at, "UpdateFeaturesResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -122,6 +130,7 @@ package struct UpdateFeaturesResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -139,6 +148,7 @@ package struct UpdateFeaturesResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.feature = try readString(frame, &at, flexible: true, "UpdateFeaturesResponse.results.feature")
             self.errorCode = try readInt16(frame, &at, "UpdateFeaturesResponse.results.errorCode")
@@ -146,6 +156,7 @@ package struct UpdateFeaturesResponse: VersionedMessage {
             try skipTags(frame, &at, "UpdateFeaturesResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.feature, flexible: true)
@@ -153,6 +164,7 @@ package struct UpdateFeaturesResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.feature, out, &at, flexible: true)
             writeInt16(self.errorCode, out, &at)

@@ -13,6 +13,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.markers = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 17, "WriteTxnMarkersRequest.markers")
@@ -21,6 +22,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeArray(self.markers, out, &at, version: version, flexible: flexible)
@@ -49,6 +52,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.producerId = try readInt64(frame, &at, "WriteTxnMarkersRequest.markers.producerId")
@@ -64,6 +68,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 15
@@ -77,6 +82,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt64(self.producerId, out, &at)
@@ -99,6 +105,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.name = try readString(frame, &at, flexible: flexible, "WriteTxnMarkersRequest.markers.topics.name")
@@ -108,6 +115,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -119,6 +127,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.name, out, &at, flexible: flexible)
@@ -139,6 +148,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.markers = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 10, "WriteTxnMarkersResponse.markers")
@@ -147,6 +157,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 0
@@ -157,6 +168,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeArray(self.markers, out, &at, version: version, flexible: flexible)
@@ -171,6 +183,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.partitionIndex = try readInt32(frame, &at, "WriteTxnMarkersResponse.markers.topics.partitions.partitionIndex")
@@ -180,6 +193,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 6
@@ -189,6 +203,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt32(self.partitionIndex, out, &at)
@@ -205,6 +220,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.producerId = try readInt64(frame, &at, "WriteTxnMarkersResponse.markers.producerId")
@@ -214,6 +230,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 8
@@ -224,6 +241,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt64(self.producerId, out, &at)
@@ -240,6 +258,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.name = try readString(frame, &at, flexible: flexible, "WriteTxnMarkersResponse.markers.topics.name")
@@ -249,6 +268,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -260,6 +280,7 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.name, out, &at, flexible: flexible)

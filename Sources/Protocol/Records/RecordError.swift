@@ -1,6 +1,6 @@
 /// What can be wrong with a batch or its records. A peer's or a disk's mistake, never ours.
 @usableFromInline
-package enum RecordError: Error, Equatable, Sendable {
+package indirect enum RecordError: Error, Equatable, Sendable {
     /// The bytes end before what they announce.
     case truncated(at: Int)
     /// Not version 2 of the format.

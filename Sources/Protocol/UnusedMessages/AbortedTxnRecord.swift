@@ -14,6 +14,7 @@ package struct AbortedTxn: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.producerId = try readInt64(frame, &at, "AbortedTxn.producerId")
         self.firstOffset = try readInt64(frame, &at, "AbortedTxn.firstOffset")
@@ -21,10 +22,12 @@ package struct AbortedTxn: VersionedMessage {
         self.lastStableOffset = try readInt64(frame, &at, "AbortedTxn.lastStableOffset")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 32
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt64(self.producerId, out, &at)
         writeInt64(self.firstOffset, out, &at)

@@ -14,16 +14,19 @@ package struct AllocateProducerIdsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "AllocateProducerIdsRequest.brokerId")
         self.brokerEpoch = try readInt64(frame, &at, "AllocateProducerIdsRequest.brokerEpoch")
         try skipTags(frame, &at, "AllocateProducerIdsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 13
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.brokerId, out, &at)
         writeInt64(self.brokerEpoch, out, &at)
@@ -43,6 +46,7 @@ package struct AllocateProducerIdsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AllocateProducerIdsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AllocateProducerIdsResponse.errorCode")
@@ -51,10 +55,12 @@ package struct AllocateProducerIdsResponse: VersionedMessage {
         try skipTags(frame, &at, "AllocateProducerIdsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 19
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

@@ -14,6 +14,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.entries = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "AlterClientQuotasRequest.entries")
@@ -23,6 +24,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 1
@@ -33,6 +35,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeArray(self.entries, out, &at, version: version, flexible: flexible)
@@ -48,6 +51,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.entityType = try readString(frame, &at, flexible: flexible, "AlterClientQuotasRequest.entries.entity.entityType")
@@ -57,6 +61,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -68,6 +73,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.entityType, out, &at, flexible: flexible)
@@ -84,6 +90,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.entity = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "AlterClientQuotasRequest.entries.entity")
@@ -93,6 +100,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -104,6 +112,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeArray(self.entity, out, &at, version: version, flexible: flexible)
@@ -121,6 +130,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.key = try readString(frame, &at, flexible: flexible, "AlterClientQuotasRequest.entries.ops.key")
@@ -131,6 +141,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 9
@@ -141,6 +152,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.key, out, &at, flexible: flexible)
@@ -163,6 +175,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.throttleTimeMs = try readInt32(frame, &at, "AlterClientQuotasResponse.throttleTimeMs")
@@ -172,6 +185,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 4
@@ -182,6 +196,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeInt32(self.throttleTimeMs, out, &at)
@@ -197,6 +212,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.entityType = try readString(frame, &at, flexible: flexible, "AlterClientQuotasResponse.entries.entity.entityType")
@@ -206,6 +222,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -217,6 +234,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.entityType, out, &at, flexible: flexible)
@@ -234,6 +252,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.errorCode = try readInt16(frame, &at, "AlterClientQuotasResponse.entries.errorCode")
@@ -244,6 +263,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 2
@@ -255,6 +275,7 @@ package struct AlterClientQuotasResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt16(self.errorCode, out, &at)

@@ -16,6 +16,7 @@ package struct AlterPartitionRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "AlterPartitionRequest.brokerId")
         self.brokerEpoch = try readInt64(frame, &at, "AlterPartitionRequest.brokerEpoch")
@@ -23,12 +24,14 @@ package struct AlterPartitionRequest: RequestMessage {
         try skipTags(frame, &at, "AlterPartitionRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 13
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.brokerId, out, &at)
         writeInt64(self.brokerEpoch, out, &at)
@@ -42,16 +45,19 @@ package struct AlterPartitionRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.brokerId = try readInt32(frame, &at, "AlterPartitionRequest.topics.partitions.newIsrWithEpochs.brokerId")
             self.brokerEpoch = try readInt64(frame, &at, "AlterPartitionRequest.topics.partitions.newIsrWithEpochs.brokerEpoch")
             try skipTags(frame, &at, "AlterPartitionRequest.topics.partitions.newIsrWithEpochs")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.brokerId, out, &at)
             writeInt64(self.brokerEpoch, out, &at)
@@ -69,6 +75,7 @@ package struct AlterPartitionRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterPartitionRequest.topics.partitions.partitionIndex")
             self.leaderEpoch = try readInt32(frame, &at, "AlterPartitionRequest.topics.partitions.leaderEpoch")
@@ -85,6 +92,7 @@ package struct AlterPartitionRequest: RequestMessage {
             try skipTags(frame, &at, "AlterPartitionRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version <= 2 || self.newIsr.isEmpty, "AlterPartitionRequest.topics.partitions.newIsr would be lost")
             assert(version >= 3 || self.newIsrWithEpochs.isEmpty, "AlterPartitionRequest.topics.partitions.newIsrWithEpochs would be lost")
@@ -102,6 +110,7 @@ package struct AlterPartitionRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -125,6 +134,7 @@ package struct AlterPartitionRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             if version >= 2 {
                 self.topicId = try readUUID(frame, &at, "AlterPartitionRequest.topics.topicId")
@@ -133,6 +143,7 @@ package struct AlterPartitionRequest: RequestMessage {
             try skipTags(frame, &at, "AlterPartitionRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             if version >= 2 {
@@ -142,6 +153,7 @@ package struct AlterPartitionRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             if version >= 2 {
                 writeUUID(self.topicId, out, &at)
@@ -163,6 +175,7 @@ package struct AlterPartitionResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterPartitionResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AlterPartitionResponse.errorCode")
@@ -170,12 +183,14 @@ package struct AlterPartitionResponse: VersionedMessage {
         try skipTags(frame, &at, "AlterPartitionResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -194,6 +209,7 @@ package struct AlterPartitionResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterPartitionResponse.topics.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "AlterPartitionResponse.topics.partitions.errorCode")
@@ -207,6 +223,7 @@ package struct AlterPartitionResponse: VersionedMessage {
             try skipTags(frame, &at, "AlterPartitionResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 19
             size += integersSize(self.isr, flexible: true)
@@ -216,6 +233,7 @@ package struct AlterPartitionResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -236,6 +254,7 @@ package struct AlterPartitionResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             if version >= 2 {
                 self.topicId = try readUUID(frame, &at, "AlterPartitionResponse.topics.topicId")
@@ -244,6 +263,7 @@ package struct AlterPartitionResponse: VersionedMessage {
             try skipTags(frame, &at, "AlterPartitionResponse.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             if version >= 2 {
@@ -253,6 +273,7 @@ package struct AlterPartitionResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             if version >= 2 {
                 writeUUID(self.topicId, out, &at)

@@ -15,12 +15,14 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "AlterShareGroupOffsetsRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "AlterShareGroupOffsetsRequest.topics")
         try skipTags(frame, &at, "AlterShareGroupOffsetsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -40,16 +43,19 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterShareGroupOffsetsRequest.topics.partitions.partitionIndex")
             self.startOffset = try readInt64(frame, &at, "AlterShareGroupOffsetsRequest.topics.partitions.startOffset")
             try skipTags(frame, &at, "AlterShareGroupOffsetsRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt64(self.startOffset, out, &at)
@@ -63,12 +69,14 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "AlterShareGroupOffsetsRequest.topics.topicName")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 13, "AlterShareGroupOffsetsRequest.topics.partitions")
             try skipTags(frame, &at, "AlterShareGroupOffsetsRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
@@ -76,6 +84,7 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -96,6 +105,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterShareGroupOffsetsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AlterShareGroupOffsetsResponse.errorCode")
@@ -104,6 +114,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
         try skipTags(frame, &at, "AlterShareGroupOffsetsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -111,6 +122,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -126,6 +138,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AlterShareGroupOffsetsResponse.responses.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "AlterShareGroupOffsetsResponse.responses.partitions.errorCode")
@@ -133,12 +146,14 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
             try skipTags(frame, &at, "AlterShareGroupOffsetsResponse.responses.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -154,6 +169,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "AlterShareGroupOffsetsResponse.responses.topicName")
             self.topicId = try readUUID(frame, &at, "AlterShareGroupOffsetsResponse.responses.topicId")
@@ -161,6 +177,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
             try skipTags(frame, &at, "AlterShareGroupOffsetsResponse.responses")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
@@ -168,6 +185,7 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeUUID(self.topicId, out, &at)

@@ -14,12 +14,14 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.deletions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "AlterUserScramCredentialsRequest.deletions")
         self.upsertions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 9, "AlterUserScramCredentialsRequest.upsertions")
         try skipTags(frame, &at, "AlterUserScramCredentialsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.deletions, version: version, flexible: true)
@@ -27,6 +29,7 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.deletions, out, &at, version: version, flexible: true)
         writeArray(self.upsertions, out, &at, version: version, flexible: true)
@@ -39,18 +42,21 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "AlterUserScramCredentialsRequest.deletions.name")
             self.mechanism = try readInt8(frame, &at, "AlterUserScramCredentialsRequest.deletions.mechanism")
             try skipTags(frame, &at, "AlterUserScramCredentialsRequest.deletions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 2
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt8(self.mechanism, out, &at)
@@ -67,6 +73,7 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "AlterUserScramCredentialsRequest.upsertions.name")
             self.mechanism = try readInt8(frame, &at, "AlterUserScramCredentialsRequest.upsertions.mechanism")
@@ -76,6 +83,7 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
             try skipTags(frame, &at, "AlterUserScramCredentialsRequest.upsertions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 6
             size += stringSize(self.name, flexible: true)
@@ -84,6 +92,7 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt8(self.mechanism, out, &at)
@@ -105,18 +114,21 @@ package struct AlterUserScramCredentialsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AlterUserScramCredentialsResponse.throttleTimeMs")
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 5, "AlterUserScramCredentialsResponse.results")
         try skipTags(frame, &at, "AlterUserScramCredentialsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.results, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.results, out, &at, version: version, flexible: true)
@@ -130,6 +142,7 @@ package struct AlterUserScramCredentialsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.user = try readString(frame, &at, flexible: true, "AlterUserScramCredentialsResponse.results.user")
             self.errorCode = try readInt16(frame, &at, "AlterUserScramCredentialsResponse.results.errorCode")
@@ -137,6 +150,7 @@ package struct AlterUserScramCredentialsResponse: VersionedMessage {
             try skipTags(frame, &at, "AlterUserScramCredentialsResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.user, flexible: true)
@@ -144,6 +158,7 @@ package struct AlterUserScramCredentialsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.user, out, &at, flexible: true)
             writeInt16(self.errorCode, out, &at)

@@ -16,6 +16,7 @@ package struct AssignReplicasToDirsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "AssignReplicasToDirsRequest.brokerId")
         self.brokerEpoch = try readInt64(frame, &at, "AssignReplicasToDirsRequest.brokerEpoch")
@@ -23,12 +24,14 @@ package struct AssignReplicasToDirsRequest: RequestMessage {
         try skipTags(frame, &at, "AssignReplicasToDirsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 13
         size += arraySize(self.directories, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.brokerId, out, &at)
         writeInt64(self.brokerEpoch, out, &at)
@@ -42,18 +45,21 @@ package struct AssignReplicasToDirsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.id = try readUUID(frame, &at, "AssignReplicasToDirsRequest.directories.id")
             self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "AssignReplicasToDirsRequest.directories.topics")
             try skipTags(frame, &at, "AssignReplicasToDirsRequest.directories")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.topics, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.id, out, &at)
             writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -66,15 +72,18 @@ package struct AssignReplicasToDirsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AssignReplicasToDirsRequest.directories.topics.partitions.partitionIndex")
             try skipTags(frame, &at, "AssignReplicasToDirsRequest.directories.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 5
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeUVarint(0, out, &at)
@@ -87,18 +96,21 @@ package struct AssignReplicasToDirsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "AssignReplicasToDirsRequest.directories.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 5, "AssignReplicasToDirsRequest.directories.topics.partitions")
             try skipTags(frame, &at, "AssignReplicasToDirsRequest.directories.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -118,6 +130,7 @@ package struct AssignReplicasToDirsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "AssignReplicasToDirsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "AssignReplicasToDirsResponse.errorCode")
@@ -125,12 +138,14 @@ package struct AssignReplicasToDirsResponse: VersionedMessage {
         try skipTags(frame, &at, "AssignReplicasToDirsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += arraySize(self.directories, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -144,18 +159,21 @@ package struct AssignReplicasToDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.id = try readUUID(frame, &at, "AssignReplicasToDirsResponse.directories.id")
             self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "AssignReplicasToDirsResponse.directories.topics")
             try skipTags(frame, &at, "AssignReplicasToDirsResponse.directories")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.topics, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.id, out, &at)
             writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -169,16 +187,19 @@ package struct AssignReplicasToDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "AssignReplicasToDirsResponse.directories.topics.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "AssignReplicasToDirsResponse.directories.topics.partitions.errorCode")
             try skipTags(frame, &at, "AssignReplicasToDirsResponse.directories.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 7
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -192,18 +213,21 @@ package struct AssignReplicasToDirsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "AssignReplicasToDirsResponse.directories.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 7, "AssignReplicasToDirsResponse.directories.topics.partitions")
             try skipTags(frame, &at, "AssignReplicasToDirsResponse.directories.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

@@ -17,6 +17,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.clusterId = try readNullableString(frame, &at, flexible: flexible, "BeginQuorumEpochRequest.clusterId")
@@ -32,6 +33,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 0
@@ -49,6 +51,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeNullableString(self.clusterId, out, &at, flexible: flexible)
@@ -71,6 +74,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "BeginQuorumEpochRequest.leaderEndpoints.name")
             self.host = try readString(frame, &at, flexible: true, "BeginQuorumEpochRequest.leaderEndpoints.host")
@@ -78,6 +82,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
             try skipTags(frame, &at, "BeginQuorumEpochRequest.leaderEndpoints")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.name, flexible: true)
@@ -85,6 +90,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -101,6 +107,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.partitionIndex = try readInt32(frame, &at, "BeginQuorumEpochRequest.topics.partitions.partitionIndex")
@@ -114,6 +121,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 12
@@ -126,6 +134,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt32(self.partitionIndex, out, &at)
@@ -146,6 +155,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.topicName = try readString(frame, &at, flexible: flexible, "BeginQuorumEpochRequest.topics.topicName")
@@ -155,6 +165,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -166,6 +177,7 @@ package struct BeginQuorumEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.topicName, out, &at, flexible: flexible)
@@ -188,6 +200,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.errorCode = try readInt16(frame, &at, "BeginQuorumEpochResponse.errorCode")
@@ -206,6 +219,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.nodeEndpoints.isEmpty, "BeginQuorumEpochResponse.nodeEndpoints would be lost")
         let flexible: Bool = version >= 1
@@ -220,6 +234,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeInt16(self.errorCode, out, &at)
@@ -242,6 +257,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "BeginQuorumEpochResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "BeginQuorumEpochResponse.nodeEndpoints.host")
@@ -249,12 +265,14 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
             try skipTags(frame, &at, "BeginQuorumEpochResponse.nodeEndpoints")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -271,6 +289,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.partitionIndex = try readInt32(frame, &at, "BeginQuorumEpochResponse.topics.partitions.partitionIndex")
@@ -282,6 +301,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 14
@@ -291,6 +311,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt32(self.partitionIndex, out, &at)
@@ -309,6 +330,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.topicName = try readString(frame, &at, flexible: flexible, "BeginQuorumEpochResponse.topics.topicName")
@@ -318,6 +340,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -329,6 +352,7 @@ package struct BeginQuorumEpochResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.topicName, out, &at, flexible: flexible)

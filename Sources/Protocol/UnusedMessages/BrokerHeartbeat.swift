@@ -20,6 +20,7 @@ package struct BrokerHeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "BrokerHeartbeatRequest.brokerId")
         self.brokerEpoch = try readInt64(frame, &at, "BrokerHeartbeatRequest.brokerEpoch")
@@ -40,6 +41,7 @@ package struct BrokerHeartbeatRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.offlineLogDirs.isEmpty, "BrokerHeartbeatRequest.offlineLogDirs would be lost")
         assert(version >= 2 || self.cordonedLogDirs == nil, "BrokerHeartbeatRequest.cordonedLogDirs would be lost")
@@ -53,6 +55,7 @@ package struct BrokerHeartbeatRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.brokerId, out, &at)
         writeInt64(self.brokerEpoch, out, &at)
@@ -87,6 +90,7 @@ package struct BrokerHeartbeatResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "BrokerHeartbeatResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "BrokerHeartbeatResponse.errorCode")
@@ -96,10 +100,12 @@ package struct BrokerHeartbeatResponse: VersionedMessage {
         try skipTags(frame, &at, "BrokerHeartbeatResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 10
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

@@ -22,6 +22,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.brokerId = try readInt32(frame, &at, "BrokerRegistrationRequest.brokerId")
         self.clusterId = try readString(frame, &at, flexible: true, "BrokerRegistrationRequest.clusterId")
@@ -41,6 +42,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
         try skipTags(frame, &at, "BrokerRegistrationRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || !self.isMigratingZkBroker, "BrokerRegistrationRequest.isMigratingZkBroker would be lost")
         var size: Int = 21
@@ -60,6 +62,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.brokerId, out, &at)
         writeString(self.clusterId, out, &at, flexible: true)
@@ -86,6 +89,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "BrokerRegistrationRequest.features.name")
             self.minSupportedVersion = try readInt16(frame, &at, "BrokerRegistrationRequest.features.minSupportedVersion")
@@ -93,12 +97,14 @@ package struct BrokerRegistrationRequest: RequestMessage {
             try skipTags(frame, &at, "BrokerRegistrationRequest.features")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt16(self.minSupportedVersion, out, &at)
@@ -115,6 +121,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "BrokerRegistrationRequest.listeners.name")
             self.host = try readString(frame, &at, flexible: true, "BrokerRegistrationRequest.listeners.host")
@@ -123,6 +130,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
             try skipTags(frame, &at, "BrokerRegistrationRequest.listeners")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.name, flexible: true)
@@ -130,6 +138,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -151,6 +160,7 @@ package struct BrokerRegistrationResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "BrokerRegistrationResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "BrokerRegistrationResponse.errorCode")
@@ -158,10 +168,12 @@ package struct BrokerRegistrationResponse: VersionedMessage {
         try skipTags(frame, &at, "BrokerRegistrationResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 15
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

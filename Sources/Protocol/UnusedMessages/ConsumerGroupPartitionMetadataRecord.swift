@@ -14,16 +14,19 @@ package struct ConsumerGroupPartitionMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupPartitionMetadataKey.groupId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
     }
@@ -40,17 +43,20 @@ package struct ConsumerGroupPartitionMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 23, "ConsumerGroupPartitionMetadataValue.topics")
         try skipTags(frame, &at, "ConsumerGroupPartitionMetadataValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.topics, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -62,18 +68,21 @@ package struct ConsumerGroupPartitionMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "ConsumerGroupPartitionMetadataValue.topics.partitionMetadata.partition")
             self.racks = try readStrings(frame, &at, flexible: true, "ConsumerGroupPartitionMetadataValue.topics.partitionMetadata.racks")
             try skipTags(frame, &at, "ConsumerGroupPartitionMetadataValue.topics.partitionMetadata")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringsSize(self.racks, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeStrings(self.racks, out, &at, flexible: true)
@@ -89,6 +98,7 @@ package struct ConsumerGroupPartitionMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ConsumerGroupPartitionMetadataValue.topics.topicId")
             self.topicName = try readString(frame, &at, flexible: true, "ConsumerGroupPartitionMetadataValue.topics.topicName")
@@ -97,6 +107,7 @@ package struct ConsumerGroupPartitionMetadataValue: VersionedMessage {
             try skipTags(frame, &at, "ConsumerGroupPartitionMetadataValue.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 21
             size += stringSize(self.topicName, flexible: true)
@@ -104,6 +115,7 @@ package struct ConsumerGroupPartitionMetadataValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeString(self.topicName, out, &at, flexible: true)

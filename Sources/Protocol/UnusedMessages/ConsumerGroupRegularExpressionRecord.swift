@@ -14,11 +14,13 @@ package struct ConsumerGroupRegularExpressionKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ConsumerGroupRegularExpressionKey.groupId")
         self.regularExpression = try readString(frame, &at, flexible: false, "ConsumerGroupRegularExpressionKey.regularExpression")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct ConsumerGroupRegularExpressionKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.regularExpression, out, &at, flexible: false)
@@ -45,6 +48,7 @@ package struct ConsumerGroupRegularExpressionValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.topics = try readStrings(frame, &at, flexible: true, "ConsumerGroupRegularExpressionValue.topics")
         self.version = try readInt64(frame, &at, "ConsumerGroupRegularExpressionValue.version")
@@ -52,12 +56,14 @@ package struct ConsumerGroupRegularExpressionValue: VersionedMessage {
         try skipTags(frame, &at, "ConsumerGroupRegularExpressionValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 17
         size += stringsSize(self.topics, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.topics, out, &at, flexible: true)
         writeInt64(self.version, out, &at)

@@ -11,14 +11,17 @@ package struct ControlRecordTypeSchema: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.type = try readInt16(frame, &at, "ControlRecordTypeSchema.type")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 2
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.type, out, &at)
     }

@@ -18,6 +18,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.controllerId = try readInt32(frame, &at, "ControllerRegistrationRequest.controllerId")
         self.incarnationId = try readUUID(frame, &at, "ControllerRegistrationRequest.incarnationId")
@@ -27,6 +28,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
         try skipTags(frame, &at, "ControllerRegistrationRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 22
         size += arraySize(self.listeners, version: version, flexible: true)
@@ -34,6 +36,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.controllerId, out, &at)
         writeUUID(self.incarnationId, out, &at)
@@ -50,6 +53,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ControllerRegistrationRequest.features.name")
             self.minSupportedVersion = try readInt16(frame, &at, "ControllerRegistrationRequest.features.minSupportedVersion")
@@ -57,12 +61,14 @@ package struct ControllerRegistrationRequest: RequestMessage {
             try skipTags(frame, &at, "ControllerRegistrationRequest.features")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt16(self.minSupportedVersion, out, &at)
@@ -79,6 +85,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "ControllerRegistrationRequest.listeners.name")
             self.host = try readString(frame, &at, flexible: true, "ControllerRegistrationRequest.listeners.host")
@@ -87,6 +94,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
             try skipTags(frame, &at, "ControllerRegistrationRequest.listeners")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.name, flexible: true)
@@ -94,6 +102,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -115,6 +124,7 @@ package struct ControllerRegistrationResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ControllerRegistrationResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ControllerRegistrationResponse.errorCode")
@@ -122,12 +132,14 @@ package struct ControllerRegistrationResponse: VersionedMessage {
         try skipTags(frame, &at, "ControllerRegistrationResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

@@ -13,6 +13,7 @@ package struct CreateAclsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.creations = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 8, "CreateAclsRequest.creations")
@@ -21,6 +22,7 @@ package struct CreateAclsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct CreateAclsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.creations, out, &at, version: version, flexible: flexible)
@@ -50,6 +53,7 @@ package struct CreateAclsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.resourceType = try readInt8(frame, &at, "CreateAclsRequest.creations.resourceType")
@@ -66,6 +70,7 @@ package struct CreateAclsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.resourcePatternType == 3, "CreateAclsRequest.creations.resourcePatternType would be lost")
             let flexible: Bool = version >= 2
@@ -82,6 +87,7 @@ package struct CreateAclsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt8(self.resourceType, out, &at)
@@ -110,6 +116,7 @@ package struct CreateAclsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "CreateAclsResponse.throttleTimeMs")
@@ -119,6 +126,7 @@ package struct CreateAclsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -129,6 +137,7 @@ package struct CreateAclsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -144,6 +153,7 @@ package struct CreateAclsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "CreateAclsResponse.results.errorCode")
@@ -153,6 +163,7 @@ package struct CreateAclsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -163,6 +174,7 @@ package struct CreateAclsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt16(self.errorCode, out, &at)

@@ -16,6 +16,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         if version >= 3 {
@@ -29,6 +30,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || (self.ownerPrincipalType?.isEmpty ?? true), "CreateDelegationTokenRequest.ownerPrincipalType would be lost")
         assert(version >= 3 || (self.ownerPrincipalName?.isEmpty ?? true), "CreateDelegationTokenRequest.ownerPrincipalName would be lost")
@@ -45,6 +47,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         if version >= 3 {
@@ -64,6 +67,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.principalType = try readString(frame, &at, flexible: flexible, "CreateDelegationTokenRequest.renewers.principalType")
@@ -73,6 +77,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -84,6 +89,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.principalType, out, &at, flexible: flexible)
@@ -114,6 +120,7 @@ package struct CreateDelegationTokenResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.errorCode = try readInt16(frame, &at, "CreateDelegationTokenResponse.errorCode")
@@ -134,6 +141,7 @@ package struct CreateDelegationTokenResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 3 || self.tokenRequesterPrincipalType.isEmpty, "CreateDelegationTokenResponse.tokenRequesterPrincipalType would be lost")
         assert(version >= 3 || self.tokenRequesterPrincipalName.isEmpty, "CreateDelegationTokenResponse.tokenRequesterPrincipalName would be lost")
@@ -153,6 +161,7 @@ package struct CreateDelegationTokenResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt16(self.errorCode, out, &at)

@@ -13,6 +13,7 @@ package struct DefaultPrincipalData: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.type = try readString(frame, &at, flexible: true, "DefaultPrincipalData.type")
         self.name = try readString(frame, &at, flexible: true, "DefaultPrincipalData.name")
@@ -20,6 +21,7 @@ package struct DefaultPrincipalData: VersionedMessage {
         try skipTags(frame, &at, "DefaultPrincipalData")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 2
         size += stringSize(self.type, flexible: true)
@@ -27,6 +29,7 @@ package struct DefaultPrincipalData: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.type, out, &at, flexible: true)
         writeString(self.name, out, &at, flexible: true)

@@ -13,6 +13,7 @@ package struct DeleteAclsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.filters = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 8, "DeleteAclsRequest.filters")
@@ -21,6 +22,7 @@ package struct DeleteAclsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct DeleteAclsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.filters, out, &at, version: version, flexible: flexible)
@@ -50,6 +53,7 @@ package struct DeleteAclsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.resourceTypeFilter = try readInt8(frame, &at, "DeleteAclsRequest.filters.resourceTypeFilter")
@@ -66,6 +70,7 @@ package struct DeleteAclsRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.patternTypeFilter == 3, "DeleteAclsRequest.filters.patternTypeFilter would be lost")
             let flexible: Bool = version >= 2
@@ -82,6 +87,7 @@ package struct DeleteAclsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt8(self.resourceTypeFilter, out, &at)
@@ -110,6 +116,7 @@ package struct DeleteAclsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "DeleteAclsResponse.throttleTimeMs")
@@ -119,6 +126,7 @@ package struct DeleteAclsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -129,6 +137,7 @@ package struct DeleteAclsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -145,6 +154,7 @@ package struct DeleteAclsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "DeleteAclsResponse.filterResults.errorCode")
@@ -155,6 +165,7 @@ package struct DeleteAclsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -166,6 +177,7 @@ package struct DeleteAclsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt16(self.errorCode, out, &at)
@@ -190,6 +202,7 @@ package struct DeleteAclsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "DeleteAclsResponse.filterResults.matchingAcls.errorCode")
@@ -208,6 +221,7 @@ package struct DeleteAclsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.patternType == 3, "DeleteAclsResponse.filterResults.matchingAcls.patternType would be lost")
             let flexible: Bool = version >= 2
@@ -225,6 +239,7 @@ package struct DeleteAclsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt16(self.errorCode, out, &at)

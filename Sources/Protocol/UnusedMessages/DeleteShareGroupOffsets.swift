@@ -15,12 +15,14 @@ package struct DeleteShareGroupOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "DeleteShareGroupOffsetsRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 2, "DeleteShareGroupOffsetsRequest.topics")
         try skipTags(frame, &at, "DeleteShareGroupOffsetsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct DeleteShareGroupOffsetsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -39,17 +42,20 @@ package struct DeleteShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DeleteShareGroupOffsetsRequest.topics.topicName")
             try skipTags(frame, &at, "DeleteShareGroupOffsetsRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeUVarint(0, out, &at)
@@ -69,6 +75,7 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DeleteShareGroupOffsetsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "DeleteShareGroupOffsetsResponse.errorCode")
@@ -77,6 +84,7 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
         try skipTags(frame, &at, "DeleteShareGroupOffsetsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -84,6 +92,7 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -100,6 +109,7 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DeleteShareGroupOffsetsResponse.responses.topicName")
             self.topicId = try readUUID(frame, &at, "DeleteShareGroupOffsetsResponse.responses.topicId")
@@ -108,6 +118,7 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
             try skipTags(frame, &at, "DeleteShareGroupOffsetsResponse.responses")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 19
             size += stringSize(self.topicName, flexible: true)
@@ -115,6 +126,7 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeUUID(self.topicId, out, &at)

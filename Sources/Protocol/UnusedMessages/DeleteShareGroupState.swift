@@ -15,12 +15,14 @@ package struct DeleteShareGroupStateRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "DeleteShareGroupStateRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "DeleteShareGroupStateRequest.topics")
         try skipTags(frame, &at, "DeleteShareGroupStateRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct DeleteShareGroupStateRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -40,18 +43,21 @@ package struct DeleteShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "DeleteShareGroupStateRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 5, "DeleteShareGroupStateRequest.topics.partitions")
             try skipTags(frame, &at, "DeleteShareGroupStateRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -64,15 +70,18 @@ package struct DeleteShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "DeleteShareGroupStateRequest.topics.partitions.partition")
             try skipTags(frame, &at, "DeleteShareGroupStateRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 5
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeUVarint(0, out, &at)
@@ -89,17 +98,20 @@ package struct DeleteShareGroupStateResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "DeleteShareGroupStateResponse.results")
         try skipTags(frame, &at, "DeleteShareGroupStateResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.results, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -111,18 +123,21 @@ package struct DeleteShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "DeleteShareGroupStateResponse.results.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "DeleteShareGroupStateResponse.results.partitions")
             try skipTags(frame, &at, "DeleteShareGroupStateResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -137,6 +152,7 @@ package struct DeleteShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "DeleteShareGroupStateResponse.results.partitions.partition")
             self.errorCode = try readInt16(frame, &at, "DeleteShareGroupStateResponse.results.partitions.errorCode")
@@ -144,12 +160,14 @@ package struct DeleteShareGroupStateResponse: VersionedMessage {
             try skipTags(frame, &at, "DeleteShareGroupStateResponse.results.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt16(self.errorCode, out, &at)

@@ -19,6 +19,7 @@ package struct DescribeAclsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.resourceTypeFilter = try readInt8(frame, &at, "DescribeAclsRequest.resourceTypeFilter")
@@ -35,6 +36,7 @@ package struct DescribeAclsRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.patternTypeFilter == 3, "DescribeAclsRequest.patternTypeFilter would be lost")
         let flexible: Bool = version >= 2
@@ -51,6 +53,7 @@ package struct DescribeAclsRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt8(self.resourceTypeFilter, out, &at)
@@ -80,6 +83,7 @@ package struct DescribeAclsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeAclsResponse.throttleTimeMs")
@@ -91,6 +95,7 @@ package struct DescribeAclsResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 6
@@ -102,6 +107,7 @@ package struct DescribeAclsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -121,6 +127,7 @@ package struct DescribeAclsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.principal = try readString(frame, &at, flexible: flexible, "DescribeAclsResponse.resources.acls.principal")
@@ -132,6 +139,7 @@ package struct DescribeAclsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -143,6 +151,7 @@ package struct DescribeAclsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.principal, out, &at, flexible: flexible)
@@ -163,6 +172,7 @@ package struct DescribeAclsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.resourceType = try readInt8(frame, &at, "DescribeAclsResponse.resources.resourceType")
@@ -176,6 +186,7 @@ package struct DescribeAclsResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.patternType == 3, "DescribeAclsResponse.resources.patternType would be lost")
             let flexible: Bool = version >= 2
@@ -191,6 +202,7 @@ package struct DescribeAclsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt8(self.resourceType, out, &at)

@@ -14,6 +14,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.components = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 4, "DescribeClientQuotasRequest.components")
@@ -23,6 +24,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 1
@@ -33,6 +35,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeArray(self.components, out, &at, version: version, flexible: flexible)
@@ -49,6 +52,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.entityType = try readString(frame, &at, flexible: flexible, "DescribeClientQuotasRequest.components.entityType")
@@ -59,6 +63,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 1
@@ -70,6 +75,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.entityType, out, &at, flexible: flexible)
@@ -94,6 +100,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeClientQuotasResponse.throttleTimeMs")
@@ -105,6 +112,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 6
@@ -116,6 +124,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeInt32(self.throttleTimeMs, out, &at)
@@ -133,6 +142,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.entityType = try readString(frame, &at, flexible: flexible, "DescribeClientQuotasResponse.entries.entity.entityType")
@@ -142,6 +152,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -153,6 +164,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.entityType, out, &at, flexible: flexible)
@@ -169,6 +181,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.entity = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "DescribeClientQuotasResponse.entries.entity")
@@ -178,6 +191,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -189,6 +203,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeArray(self.entity, out, &at, version: version, flexible: flexible)
@@ -205,6 +220,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.key = try readString(frame, &at, flexible: flexible, "DescribeClientQuotasResponse.entries.values.key")
@@ -214,6 +230,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 8
@@ -224,6 +241,7 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.key, out, &at, flexible: flexible)

@@ -13,6 +13,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.owners = try readNullableArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "DescribeDelegationTokenRequest.owners")
@@ -21,6 +22,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeArray(self.owners, out, &at, version: version, flexible: flexible)
@@ -45,6 +48,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.principalType = try readString(frame, &at, flexible: flexible, "DescribeDelegationTokenRequest.owners.principalType")
@@ -54,6 +58,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -65,6 +70,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.principalType, out, &at, flexible: flexible)
@@ -87,6 +93,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.errorCode = try readInt16(frame, &at, "DescribeDelegationTokenResponse.errorCode")
@@ -97,6 +104,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 6
@@ -107,6 +115,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt16(self.errorCode, out, &at)
@@ -131,6 +140,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.principalType = try readString(frame, &at, flexible: flexible, "DescribeDelegationTokenResponse.tokens.principalType")
@@ -150,6 +160,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 3 || self.tokenRequesterPrincipalType.isEmpty, "DescribeDelegationTokenResponse.tokens.tokenRequesterPrincipalType would be lost")
             assert(version >= 3 || self.tokenRequesterPrincipalName.isEmpty, "DescribeDelegationTokenResponse.tokens.tokenRequesterPrincipalName would be lost")
@@ -170,6 +181,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.principalType, out, &at, flexible: flexible)
@@ -196,6 +208,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.principalType = try readString(frame, &at, flexible: flexible, "DescribeDelegationTokenResponse.tokens.renewers.principalType")
@@ -205,6 +218,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -216,6 +230,7 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.principalType, out, &at, flexible: flexible)

@@ -14,17 +14,20 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeShareGroupOffsetsRequest.groups")
         try skipTags(frame, &at, "DescribeShareGroupOffsetsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.groups, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.groups, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -36,12 +39,14 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "DescribeShareGroupOffsetsRequest.groups.groupId")
             self.topics = try readNullableArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeShareGroupOffsetsRequest.groups.topics")
             try skipTags(frame, &at, "DescribeShareGroupOffsetsRequest.groups")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.groupId, flexible: true)
@@ -49,6 +54,7 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.groupId, out, &at, flexible: true)
             writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -62,12 +68,14 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeShareGroupOffsetsRequest.groups.topics.topicName")
             self.partitions = try readIntegers(frame, &at, flexible: true, "DescribeShareGroupOffsetsRequest.groups.topics.partitions")
             try skipTags(frame, &at, "DescribeShareGroupOffsetsRequest.groups.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
@@ -75,6 +83,7 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -93,18 +102,21 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeShareGroupOffsetsResponse.throttleTimeMs")
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 6, "DescribeShareGroupOffsetsResponse.groups")
         try skipTags(frame, &at, "DescribeShareGroupOffsetsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.groups, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
@@ -119,6 +131,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.groupId = try readString(frame, &at, flexible: true, "DescribeShareGroupOffsetsResponse.groups.groupId")
             self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "DescribeShareGroupOffsetsResponse.groups.topics")
@@ -127,6 +140,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeShareGroupOffsetsResponse.groups")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.groupId, flexible: true)
@@ -135,6 +149,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.groupId, out, &at, flexible: true)
             writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -154,6 +169,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.partitionIndex")
             self.startOffset = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.startOffset")
@@ -166,6 +182,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 19
             if version >= 1 {
@@ -175,6 +192,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt64(self.startOffset, out, &at)
@@ -195,6 +213,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeShareGroupOffsetsResponse.groups.topics.topicName")
             self.topicId = try readUUID(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.topicId")
@@ -202,6 +221,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
@@ -209,6 +229,7 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeUUID(self.topicId, out, &at)

@@ -13,17 +13,20 @@ package struct DescribeUserScramCredentialsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.users = try readNullableArray(frame, &at, version: version, flexible: true, elementSizeMin: 2, "DescribeUserScramCredentialsRequest.users")
         try skipTags(frame, &at, "DescribeUserScramCredentialsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.users, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.users, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -34,17 +37,20 @@ package struct DescribeUserScramCredentialsRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "DescribeUserScramCredentialsRequest.users.name")
             try skipTags(frame, &at, "DescribeUserScramCredentialsRequest.users")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeUVarint(0, out, &at)
@@ -64,6 +70,7 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeUserScramCredentialsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "DescribeUserScramCredentialsResponse.errorCode")
@@ -72,6 +79,7 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
         try skipTags(frame, &at, "DescribeUserScramCredentialsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -79,6 +87,7 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -93,16 +102,19 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.mechanism = try readInt8(frame, &at, "DescribeUserScramCredentialsResponse.results.credentialInfos.mechanism")
             self.iterations = try readInt32(frame, &at, "DescribeUserScramCredentialsResponse.results.credentialInfos.iterations")
             try skipTags(frame, &at, "DescribeUserScramCredentialsResponse.results.credentialInfos")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 6
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt8(self.mechanism, out, &at)
             writeInt32(self.iterations, out, &at)
@@ -118,6 +130,7 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.user = try readString(frame, &at, flexible: true, "DescribeUserScramCredentialsResponse.results.user")
             self.errorCode = try readInt16(frame, &at, "DescribeUserScramCredentialsResponse.results.errorCode")
@@ -126,6 +139,7 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeUserScramCredentialsResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.user, flexible: true)
@@ -134,6 +148,7 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.user, out, &at, flexible: true)
             writeInt16(self.errorCode, out, &at)

@@ -16,6 +16,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.clusterId = try readNullableString(frame, &at, flexible: flexible, "EndQuorumEpochRequest.clusterId")
@@ -28,6 +29,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 1
         var size: Int = 0
@@ -42,6 +44,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeNullableString(self.clusterId, out, &at, flexible: flexible)
@@ -61,6 +64,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "EndQuorumEpochRequest.leaderEndpoints.name")
             self.host = try readString(frame, &at, flexible: true, "EndQuorumEpochRequest.leaderEndpoints.host")
@@ -68,6 +72,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
             try skipTags(frame, &at, "EndQuorumEpochRequest.leaderEndpoints")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.name, flexible: true)
@@ -75,6 +80,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -92,6 +98,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.partitionIndex = try readInt32(frame, &at, "EndQuorumEpochRequest.topics.partitions.partitionIndex")
@@ -108,6 +115,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 12
@@ -123,6 +131,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt32(self.partitionIndex, out, &at)
@@ -146,16 +155,19 @@ package struct EndQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.candidateId = try readInt32(frame, &at, "EndQuorumEpochRequest.topics.partitions.preferredCandidates.candidateId")
             self.candidateDirectoryId = try readUUID(frame, &at, "EndQuorumEpochRequest.topics.partitions.preferredCandidates.candidateDirectoryId")
             try skipTags(frame, &at, "EndQuorumEpochRequest.topics.partitions.preferredCandidates")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 21
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.candidateId, out, &at)
             writeUUID(self.candidateDirectoryId, out, &at)
@@ -169,6 +181,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.topicName = try readString(frame, &at, flexible: flexible, "EndQuorumEpochRequest.topics.topicName")
@@ -178,6 +191,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -189,6 +203,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.topicName, out, &at, flexible: flexible)
@@ -211,6 +226,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 1
         self.errorCode = try readInt16(frame, &at, "EndQuorumEpochResponse.errorCode")
@@ -229,6 +245,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.nodeEndpoints.isEmpty, "EndQuorumEpochResponse.nodeEndpoints would be lost")
         let flexible: Bool = version >= 1
@@ -243,6 +260,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 1
         writeInt16(self.errorCode, out, &at)
@@ -265,6 +283,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "EndQuorumEpochResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "EndQuorumEpochResponse.nodeEndpoints.host")
@@ -272,12 +291,14 @@ package struct EndQuorumEpochResponse: VersionedMessage {
             try skipTags(frame, &at, "EndQuorumEpochResponse.nodeEndpoints")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -294,6 +315,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.partitionIndex = try readInt32(frame, &at, "EndQuorumEpochResponse.topics.partitions.partitionIndex")
@@ -305,6 +327,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 14
@@ -314,6 +337,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeInt32(self.partitionIndex, out, &at)
@@ -332,6 +356,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 1
             self.topicName = try readString(frame, &at, flexible: flexible, "EndQuorumEpochResponse.topics.topicName")
@@ -341,6 +366,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 1
             var size: Int = 0
@@ -352,6 +378,7 @@ package struct EndQuorumEpochResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 1
             writeString(self.topicName, out, &at, flexible: flexible)

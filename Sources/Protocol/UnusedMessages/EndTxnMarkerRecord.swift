@@ -11,14 +11,17 @@ package struct EndTxnMarker: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.coordinatorEpoch = try readInt32(frame, &at, "EndTxnMarker.coordinatorEpoch")
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         return 4
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.coordinatorEpoch, out, &at)
     }

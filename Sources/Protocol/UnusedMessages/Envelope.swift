@@ -15,6 +15,7 @@ package struct EnvelopeRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.requestData = try readBytes(frame, &at, flexible: true, "EnvelopeRequest.requestData")
         self.requestPrincipal = try readNullableBytes(frame, &at, flexible: true, "EnvelopeRequest.requestPrincipal")
@@ -22,6 +23,7 @@ package struct EnvelopeRequest: RequestMessage {
         try skipTags(frame, &at, "EnvelopeRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += bytesSize(self.requestData, flexible: true)
@@ -30,6 +32,7 @@ package struct EnvelopeRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeBytes(self.requestData, out, &at, flexible: true)
         writeNullableBytes(self.requestPrincipal, out, &at, flexible: true)
@@ -48,18 +51,21 @@ package struct EnvelopeResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.responseData = try readNullableBytes(frame, &at, flexible: true, "EnvelopeResponse.responseData")
         self.errorCode = try readInt16(frame, &at, "EnvelopeResponse.errorCode")
         try skipTags(frame, &at, "EnvelopeResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 3
         size += nullableBytesSize(self.responseData, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableBytes(self.responseData, out, &at, flexible: true)
         writeInt16(self.errorCode, out, &at)

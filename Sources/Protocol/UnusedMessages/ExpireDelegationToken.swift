@@ -14,6 +14,7 @@ package struct ExpireDelegationTokenRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.hmac = try readBytes(frame, &at, flexible: flexible, "ExpireDelegationTokenRequest.hmac")
@@ -23,6 +24,7 @@ package struct ExpireDelegationTokenRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 8
@@ -33,6 +35,7 @@ package struct ExpireDelegationTokenRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeBytes(self.hmac, out, &at, flexible: flexible)
@@ -54,6 +57,7 @@ package struct ExpireDelegationTokenResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.errorCode = try readInt16(frame, &at, "ExpireDelegationTokenResponse.errorCode")
@@ -64,6 +68,7 @@ package struct ExpireDelegationTokenResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 14
@@ -73,6 +78,7 @@ package struct ExpireDelegationTokenResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt16(self.errorCode, out, &at)

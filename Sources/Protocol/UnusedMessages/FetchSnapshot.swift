@@ -17,6 +17,7 @@ package struct FetchSnapshotRequest: RequestMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.replicaId = try readInt32(frame, &at, "FetchSnapshotRequest.replicaId")
         self.maxBytes = try readInt32(frame, &at, "FetchSnapshotRequest.maxBytes")
@@ -33,6 +34,7 @@ package struct FetchSnapshotRequest: RequestMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 9
         size += arraySize(self.topics, version: version, flexible: true)
@@ -42,6 +44,7 @@ package struct FetchSnapshotRequest: RequestMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.replicaId, out, &at)
         writeInt32(self.maxBytes, out, &at)
@@ -64,6 +67,7 @@ package struct FetchSnapshotRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "FetchSnapshotRequest.topics.partitions.partition")
             self.currentLeaderEpoch = try readInt32(frame, &at, "FetchSnapshotRequest.topics.partitions.currentLeaderEpoch")
@@ -81,6 +85,7 @@ package struct FetchSnapshotRequest: RequestMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += self.snapshotId.size(version: version)
@@ -90,6 +95,7 @@ package struct FetchSnapshotRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt32(self.currentLeaderEpoch, out, &at)
@@ -111,16 +117,19 @@ package struct FetchSnapshotRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.endOffset = try readInt64(frame, &at, "FetchSnapshotRequest.topics.partitions.snapshotId.endOffset")
             self.epoch = try readInt32(frame, &at, "FetchSnapshotRequest.topics.partitions.snapshotId.epoch")
             try skipTags(frame, &at, "FetchSnapshotRequest.topics.partitions.snapshotId")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.endOffset, out, &at)
             writeInt32(self.epoch, out, &at)
@@ -134,12 +143,14 @@ package struct FetchSnapshotRequest: RequestMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "FetchSnapshotRequest.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 30, "FetchSnapshotRequest.topics.partitions")
             try skipTags(frame, &at, "FetchSnapshotRequest.topics")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -147,6 +158,7 @@ package struct FetchSnapshotRequest: RequestMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -167,6 +179,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
 
     package init() {}
 
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "FetchSnapshotResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "FetchSnapshotResponse.errorCode")
@@ -183,6 +196,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
         }
     }
 
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.nodeEndpoints.isEmpty, "FetchSnapshotResponse.nodeEndpoints would be lost")
         var size: Int = 7
@@ -193,6 +207,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
         return size
     }
 
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -212,16 +227,19 @@ package struct FetchSnapshotResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "FetchSnapshotResponse.topics.partitions.currentLeader.leaderId")
             self.leaderEpoch = try readInt32(frame, &at, "FetchSnapshotResponse.topics.partitions.currentLeader.leaderEpoch")
             try skipTags(frame, &at, "FetchSnapshotResponse.topics.partitions.currentLeader")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 9
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.leaderId, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -236,6 +254,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "FetchSnapshotResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "FetchSnapshotResponse.nodeEndpoints.host")
@@ -243,12 +262,14 @@ package struct FetchSnapshotResponse: VersionedMessage {
             try skipTags(frame, &at, "FetchSnapshotResponse.nodeEndpoints")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -268,6 +289,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.index = try readInt32(frame, &at, "FetchSnapshotResponse.topics.partitions.index")
             self.errorCode = try readInt16(frame, &at, "FetchSnapshotResponse.topics.partitions.errorCode")
@@ -287,6 +309,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
             }
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 23
             size += self.snapshotId.size(version: version)
@@ -297,6 +320,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.index, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -320,16 +344,19 @@ package struct FetchSnapshotResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.endOffset = try readInt64(frame, &at, "FetchSnapshotResponse.topics.partitions.snapshotId.endOffset")
             self.epoch = try readInt32(frame, &at, "FetchSnapshotResponse.topics.partitions.snapshotId.epoch")
             try skipTags(frame, &at, "FetchSnapshotResponse.topics.partitions.snapshotId")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 13
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.endOffset, out, &at)
             writeInt32(self.epoch, out, &at)
@@ -343,12 +370,14 @@ package struct FetchSnapshotResponse: VersionedMessage {
 
         package init() {}
 
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "FetchSnapshotResponse.topics.name")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 37, "FetchSnapshotResponse.topics.partitions")
             try skipTags(frame, &at, "FetchSnapshotResponse.topics")
         }
 
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.name, flexible: true)
@@ -356,6 +385,7 @@ package struct FetchSnapshotResponse: VersionedMessage {
             return size
         }
 
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

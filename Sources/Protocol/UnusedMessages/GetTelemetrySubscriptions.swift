@@ -14,15 +14,18 @@ package struct GetTelemetrySubscriptionsRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clientInstanceId = try readUUID(frame, &at, "GetTelemetrySubscriptionsRequest.clientInstanceId")
         try skipTags(frame, &at, "GetTelemetrySubscriptionsRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 17
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeUUID(self.clientInstanceId, out, &at)
         writeUVarint(0, out, &at)
@@ -46,6 +49,7 @@ package struct GetTelemetrySubscriptionsResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "GetTelemetrySubscriptionsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "GetTelemetrySubscriptionsResponse.errorCode")
@@ -59,6 +63,7 @@ package struct GetTelemetrySubscriptionsResponse: VersionedMessage {
         try skipTags(frame, &at, "GetTelemetrySubscriptionsResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 36
         size += integersSize(self.acceptedCompressionTypes, flexible: true)
@@ -66,6 +71,7 @@ package struct GetTelemetrySubscriptionsResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

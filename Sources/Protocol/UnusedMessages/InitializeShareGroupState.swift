@@ -15,12 +15,14 @@ package struct InitializeShareGroupStateRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "InitializeShareGroupStateRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "InitializeShareGroupStateRequest.topics")
         try skipTags(frame, &at, "InitializeShareGroupStateRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct InitializeShareGroupStateRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -40,18 +43,21 @@ package struct InitializeShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "InitializeShareGroupStateRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 17, "InitializeShareGroupStateRequest.topics.partitions")
             try skipTags(frame, &at, "InitializeShareGroupStateRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -66,6 +72,7 @@ package struct InitializeShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "InitializeShareGroupStateRequest.topics.partitions.partition")
             self.stateEpoch = try readInt32(frame, &at, "InitializeShareGroupStateRequest.topics.partitions.stateEpoch")
@@ -73,10 +80,12 @@ package struct InitializeShareGroupStateRequest: RequestMessage {
             try skipTags(frame, &at, "InitializeShareGroupStateRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 17
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt32(self.stateEpoch, out, &at)
@@ -95,17 +104,20 @@ package struct InitializeShareGroupStateResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "InitializeShareGroupStateResponse.results")
         try skipTags(frame, &at, "InitializeShareGroupStateResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.results, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -117,18 +129,21 @@ package struct InitializeShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "InitializeShareGroupStateResponse.results.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "InitializeShareGroupStateResponse.results.partitions")
             try skipTags(frame, &at, "InitializeShareGroupStateResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -143,6 +158,7 @@ package struct InitializeShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "InitializeShareGroupStateResponse.results.partitions.partition")
             self.errorCode = try readInt16(frame, &at, "InitializeShareGroupStateResponse.results.partitions.errorCode")
@@ -150,12 +166,14 @@ package struct InitializeShareGroupStateResponse: VersionedMessage {
             try skipTags(frame, &at, "InitializeShareGroupStateResponse.results.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt16(self.errorCode, out, &at)

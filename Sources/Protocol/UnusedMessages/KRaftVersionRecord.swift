@@ -12,16 +12,19 @@ package struct KRaftVersionRecord: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.version = try readInt16(frame, &at, "KRaftVersionRecord.version")
         self.kRaftVersion = try readInt16(frame, &at, "KRaftVersionRecord.kRaftVersion")
         try skipTags(frame, &at, "KRaftVersionRecord")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 5
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.version, out, &at)
         writeInt16(self.kRaftVersion, out, &at)

@@ -15,6 +15,7 @@ package struct LeaderChangeMessage: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.version = try readInt16(frame, &at, "LeaderChangeMessage.version")
         self.leaderId = try readInt32(frame, &at, "LeaderChangeMessage.leaderId")
@@ -23,6 +24,7 @@ package struct LeaderChangeMessage: VersionedMessage {
         try skipTags(frame, &at, "LeaderChangeMessage")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += arraySize(self.voters, version: version, flexible: true)
@@ -30,6 +32,7 @@ package struct LeaderChangeMessage: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.version, out, &at)
         writeInt32(self.leaderId, out, &at)
@@ -44,6 +47,7 @@ package struct LeaderChangeMessage: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.voterId = try readInt32(frame, &at, "LeaderChangeMessage.Voter.voterId")
             if version >= 1 {
@@ -52,6 +56,7 @@ package struct LeaderChangeMessage: VersionedMessage {
             try skipTags(frame, &at, "LeaderChangeMessage.Voter")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.voterDirectoryId == UUID128.zero, "LeaderChangeMessage.Voter.voterDirectoryId would be lost")
             var size: Int = 5
@@ -61,6 +66,7 @@ package struct LeaderChangeMessage: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.voterId, out, &at)
             if version >= 1 {

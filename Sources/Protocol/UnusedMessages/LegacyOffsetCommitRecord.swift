@@ -15,12 +15,14 @@ package struct LegacyOffsetCommitKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.group = try readString(frame, &at, flexible: false, "LegacyOffsetCommitKey.group")
         self.topic = try readString(frame, &at, flexible: false, "LegacyOffsetCommitKey.topic")
         self.partition = try readInt32(frame, &at, "LegacyOffsetCommitKey.partition")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 4
         size += stringSize(self.group, flexible: false)
@@ -28,6 +30,7 @@ package struct LegacyOffsetCommitKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.group, out, &at, flexible: false)
         writeString(self.topic, out, &at, flexible: false)
@@ -48,18 +51,21 @@ package struct LegacyOffsetCommitValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.offset = try readInt64(frame, &at, "LegacyOffsetCommitValue.offset")
         self.metadata = try readString(frame, &at, flexible: false, "LegacyOffsetCommitValue.metadata")
         self.commitTimestamp = try readInt64(frame, &at, "LegacyOffsetCommitValue.commitTimestamp")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 16
         size += stringSize(self.metadata, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt64(self.offset, out, &at)
         writeString(self.metadata, out, &at, flexible: false)

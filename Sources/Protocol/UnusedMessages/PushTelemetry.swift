@@ -18,6 +18,7 @@ package struct PushTelemetryRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clientInstanceId = try readUUID(frame, &at, "PushTelemetryRequest.clientInstanceId")
         self.subscriptionId = try readInt32(frame, &at, "PushTelemetryRequest.subscriptionId")
@@ -27,12 +28,14 @@ package struct PushTelemetryRequest: RequestMessage {
         try skipTags(frame, &at, "PushTelemetryRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 23
         size += bytesSize(self.metrics, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeUUID(self.clientInstanceId, out, &at)
         writeInt32(self.subscriptionId, out, &at)
@@ -53,16 +56,19 @@ package struct PushTelemetryResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "PushTelemetryResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "PushTelemetryResponse.errorCode")
         try skipTags(frame, &at, "PushTelemetryResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 7
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

@@ -15,12 +15,14 @@ package struct ReadShareGroupStateRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "ReadShareGroupStateRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ReadShareGroupStateRequest.topics")
         try skipTags(frame, &at, "ReadShareGroupStateRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct ReadShareGroupStateRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -40,16 +43,19 @@ package struct ReadShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "ReadShareGroupStateRequest.topics.partitions.partition")
             self.leaderEpoch = try readInt32(frame, &at, "ReadShareGroupStateRequest.topics.partitions.leaderEpoch")
             try skipTags(frame, &at, "ReadShareGroupStateRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 9
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -63,18 +69,21 @@ package struct ReadShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ReadShareGroupStateRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 9, "ReadShareGroupStateRequest.topics.partitions")
             try skipTags(frame, &at, "ReadShareGroupStateRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -92,17 +101,20 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ReadShareGroupStateResponse.results")
         try skipTags(frame, &at, "ReadShareGroupStateResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.results, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -118,6 +130,7 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "ReadShareGroupStateResponse.results.partitions.partition")
             self.errorCode = try readInt16(frame, &at, "ReadShareGroupStateResponse.results.partitions.errorCode")
@@ -128,6 +141,7 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
             try skipTags(frame, &at, "ReadShareGroupStateResponse.results.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 19
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -135,6 +149,7 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -152,18 +167,21 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ReadShareGroupStateResponse.results.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 21, "ReadShareGroupStateResponse.results.partitions")
             try skipTags(frame, &at, "ReadShareGroupStateResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -179,6 +197,7 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ReadShareGroupStateResponse.results.partitions.stateBatches.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "ReadShareGroupStateResponse.results.partitions.stateBatches.lastOffset")
@@ -187,10 +206,12 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
             try skipTags(frame, &at, "ReadShareGroupStateResponse.results.partitions.stateBatches")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 20
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)

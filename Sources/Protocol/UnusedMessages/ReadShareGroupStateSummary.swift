@@ -15,12 +15,14 @@ package struct ReadShareGroupStateSummaryRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "ReadShareGroupStateSummaryRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ReadShareGroupStateSummaryRequest.topics")
         try skipTags(frame, &at, "ReadShareGroupStateSummaryRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct ReadShareGroupStateSummaryRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -40,16 +43,19 @@ package struct ReadShareGroupStateSummaryRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "ReadShareGroupStateSummaryRequest.topics.partitions.partition")
             self.leaderEpoch = try readInt32(frame, &at, "ReadShareGroupStateSummaryRequest.topics.partitions.leaderEpoch")
             try skipTags(frame, &at, "ReadShareGroupStateSummaryRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 9
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -63,18 +69,21 @@ package struct ReadShareGroupStateSummaryRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ReadShareGroupStateSummaryRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 9, "ReadShareGroupStateSummaryRequest.topics.partitions")
             try skipTags(frame, &at, "ReadShareGroupStateSummaryRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -92,17 +101,20 @@ package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ReadShareGroupStateSummaryResponse.results")
         try skipTags(frame, &at, "ReadShareGroupStateSummaryResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.results, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -119,6 +131,7 @@ package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "ReadShareGroupStateSummaryResponse.results.partitions.partition")
             self.errorCode = try readInt16(frame, &at, "ReadShareGroupStateSummaryResponse.results.partitions.errorCode")
@@ -132,6 +145,7 @@ package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
             try skipTags(frame, &at, "ReadShareGroupStateSummaryResponse.results.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 23
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -141,6 +155,7 @@ package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -161,18 +176,21 @@ package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ReadShareGroupStateSummaryResponse.results.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 24, "ReadShareGroupStateSummaryResponse.results.partitions")
             try skipTags(frame, &at, "ReadShareGroupStateSummaryResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

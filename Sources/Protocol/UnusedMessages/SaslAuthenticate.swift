@@ -13,6 +13,7 @@ package struct SaslAuthenticateRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.authBytes = try readBytes(frame, &at, flexible: flexible, "SaslAuthenticateRequest.authBytes")
@@ -21,6 +22,7 @@ package struct SaslAuthenticateRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 0
@@ -31,6 +33,7 @@ package struct SaslAuthenticateRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeBytes(self.authBytes, out, &at, flexible: flexible)
@@ -52,6 +55,7 @@ package struct SaslAuthenticateResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.errorCode = try readInt16(frame, &at, "SaslAuthenticateResponse.errorCode")
@@ -65,6 +69,7 @@ package struct SaslAuthenticateResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 2
@@ -79,6 +84,7 @@ package struct SaslAuthenticateResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt16(self.errorCode, out, &at)

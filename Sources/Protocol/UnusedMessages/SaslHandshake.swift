@@ -13,16 +13,19 @@ package struct SaslHandshakeRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.mechanism = try readString(frame, &at, flexible: false, "SaslHandshakeRequest.mechanism")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.mechanism, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.mechanism, out, &at, flexible: false)
     }
@@ -38,17 +41,20 @@ package struct SaslHandshakeResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.errorCode = try readInt16(frame, &at, "SaslHandshakeResponse.errorCode")
         self.mechanisms = try readStrings(frame, &at, flexible: false, "SaslHandshakeResponse.mechanisms")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 2
         size += stringsSize(self.mechanisms, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.errorCode, out, &at)
         writeStrings(self.mechanisms, out, &at, flexible: false)

@@ -15,11 +15,13 @@ package struct ShareGroupCurrentMemberAssignmentKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupCurrentMemberAssignmentKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "ShareGroupCurrentMemberAssignmentKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -27,6 +29,7 @@ package struct ShareGroupCurrentMemberAssignmentKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -47,6 +50,7 @@ package struct ShareGroupCurrentMemberAssignmentValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.memberEpoch = try readInt32(frame, &at, "ShareGroupCurrentMemberAssignmentValue.memberEpoch")
         self.previousMemberEpoch = try readInt32(frame, &at, "ShareGroupCurrentMemberAssignmentValue.previousMemberEpoch")
@@ -55,12 +59,14 @@ package struct ShareGroupCurrentMemberAssignmentValue: VersionedMessage {
         try skipTags(frame, &at, "ShareGroupCurrentMemberAssignmentValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 10
         size += arraySize(self.assignedPartitions, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.memberEpoch, out, &at)
         writeInt32(self.previousMemberEpoch, out, &at)
@@ -75,18 +81,21 @@ package struct ShareGroupCurrentMemberAssignmentValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareGroupCurrentMemberAssignmentValue.TopicPartitions.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ShareGroupCurrentMemberAssignmentValue.TopicPartitions.partitions")
             try skipTags(frame, &at, "ShareGroupCurrentMemberAssignmentValue.TopicPartitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)

@@ -15,18 +15,21 @@ package struct ShareGroupDescribeRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupIds = try readStrings(frame, &at, flexible: true, "ShareGroupDescribeRequest.groupIds")
         self.includeAuthorizedOperations = try readBool(frame, &at, "ShareGroupDescribeRequest.includeAuthorizedOperations")
         try skipTags(frame, &at, "ShareGroupDescribeRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 2
         size += stringsSize(self.groupIds, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.groupIds, out, &at, flexible: true)
         writeBool(self.includeAuthorizedOperations, out, &at)
@@ -44,18 +47,21 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ShareGroupDescribeResponse.throttleTimeMs")
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "ShareGroupDescribeResponse.groups")
         try skipTags(frame, &at, "ShareGroupDescribeResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.groups, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
@@ -67,17 +73,20 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "ShareGroupDescribeResponse.Assignment.topicPartitions")
             try skipTags(frame, &at, "ShareGroupDescribeResponse.Assignment")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.topicPartitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.topicPartitions, out, &at, version: version, flexible: true)
             writeUVarint(0, out, &at)
@@ -97,6 +106,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "ShareGroupDescribeResponse.groups.errorCode")
             self.errorMessage = try readNullableString(frame, &at, flexible: true, "ShareGroupDescribeResponse.groups.errorMessage")
@@ -110,6 +120,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "ShareGroupDescribeResponse.groups")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 15
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -120,6 +131,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.errorMessage, out, &at, flexible: true)
@@ -145,6 +157,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.memberId = try readString(frame, &at, flexible: true, "ShareGroupDescribeResponse.groups.members.memberId")
             self.rackId = try readNullableString(frame, &at, flexible: true, "ShareGroupDescribeResponse.groups.members.rackId")
@@ -156,6 +169,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "ShareGroupDescribeResponse.groups.members")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.memberId, flexible: true)
@@ -167,6 +181,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.memberId, out, &at, flexible: true)
             writeNullableString(self.rackId, out, &at, flexible: true)
@@ -186,6 +201,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareGroupDescribeResponse.TopicPartitions.topicId")
             self.topicName = try readString(frame, &at, flexible: true, "ShareGroupDescribeResponse.TopicPartitions.topicName")
@@ -193,6 +209,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "ShareGroupDescribeResponse.TopicPartitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
@@ -200,6 +217,7 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeString(self.topicName, out, &at, flexible: true)

@@ -18,6 +18,7 @@ package struct ShareGroupHeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "ShareGroupHeartbeatRequest.groupId")
         self.memberId = try readString(frame, &at, flexible: true, "ShareGroupHeartbeatRequest.memberId")
@@ -27,6 +28,7 @@ package struct ShareGroupHeartbeatRequest: RequestMessage {
         try skipTags(frame, &at, "ShareGroupHeartbeatRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += stringSize(self.groupId, flexible: true)
@@ -36,6 +38,7 @@ package struct ShareGroupHeartbeatRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeString(self.memberId, out, &at, flexible: true)
@@ -61,6 +64,7 @@ package struct ShareGroupHeartbeatResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ShareGroupHeartbeatResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ShareGroupHeartbeatResponse.errorCode")
@@ -72,6 +76,7 @@ package struct ShareGroupHeartbeatResponse: VersionedMessage {
         try skipTags(frame, &at, "ShareGroupHeartbeatResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 15
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -80,6 +85,7 @@ package struct ShareGroupHeartbeatResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -96,17 +102,20 @@ package struct ShareGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicPartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ShareGroupHeartbeatResponse.assignment.topicPartitions")
             try skipTags(frame, &at, "ShareGroupHeartbeatResponse.assignment")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.topicPartitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.topicPartitions, out, &at, version: version, flexible: true)
             writeUVarint(0, out, &at)
@@ -119,18 +128,21 @@ package struct ShareGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareGroupHeartbeatResponse.TopicPartitions.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ShareGroupHeartbeatResponse.TopicPartitions.partitions")
             try skipTags(frame, &at, "ShareGroupHeartbeatResponse.TopicPartitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)

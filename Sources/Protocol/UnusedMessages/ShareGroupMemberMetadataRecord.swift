@@ -14,11 +14,13 @@ package struct ShareGroupMemberMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupMemberMetadataKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "ShareGroupMemberMetadataKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct ShareGroupMemberMetadataKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -46,6 +49,7 @@ package struct ShareGroupMemberMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.rackId = try readNullableString(frame, &at, flexible: true, "ShareGroupMemberMetadataValue.rackId")
         self.clientId = try readString(frame, &at, flexible: true, "ShareGroupMemberMetadataValue.clientId")
@@ -54,6 +58,7 @@ package struct ShareGroupMemberMetadataValue: VersionedMessage {
         try skipTags(frame, &at, "ShareGroupMemberMetadataValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += nullableStringSize(self.rackId, flexible: true)
@@ -63,6 +68,7 @@ package struct ShareGroupMemberMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.rackId, out, &at, flexible: true)
         writeString(self.clientId, out, &at, flexible: true)

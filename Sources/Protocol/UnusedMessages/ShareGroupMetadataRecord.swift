@@ -13,16 +13,19 @@ package struct ShareGroupMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupMetadataKey.groupId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
     }
@@ -40,16 +43,19 @@ package struct ShareGroupMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.epoch = try readInt32(frame, &at, "ShareGroupMetadataValue.epoch")
         self.metadataHash = try readInt64(frame, &at, "ShareGroupMetadataValue.metadataHash")
         try skipTags(frame, &at, "ShareGroupMetadataValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 13
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.epoch, out, &at)
         writeInt64(self.metadataHash, out, &at)

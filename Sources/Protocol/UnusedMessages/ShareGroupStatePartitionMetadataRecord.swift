@@ -14,16 +14,19 @@ package struct ShareGroupStatePartitionMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupStatePartitionMetadataKey.groupId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
     }
@@ -42,6 +45,7 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.initializingTopics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "ShareGroupStatePartitionMetadataValue.initializingTopics")
         self.initializedTopics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "ShareGroupStatePartitionMetadataValue.initializedTopics")
@@ -49,6 +53,7 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
         try skipTags(frame, &at, "ShareGroupStatePartitionMetadataValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.initializingTopics, version: version, flexible: true)
@@ -57,6 +62,7 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.initializingTopics, out, &at, version: version, flexible: true)
         writeArray(self.initializedTopics, out, &at, version: version, flexible: true)
@@ -70,18 +76,21 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareGroupStatePartitionMetadataValue.TopicInfo.topicId")
             self.topicName = try readString(frame, &at, flexible: true, "ShareGroupStatePartitionMetadataValue.TopicInfo.topicName")
             try skipTags(frame, &at, "ShareGroupStatePartitionMetadataValue.TopicInfo")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeString(self.topicName, out, &at, flexible: true)
@@ -96,6 +105,7 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareGroupStatePartitionMetadataValue.TopicPartitionsInfo.topicId")
             self.topicName = try readString(frame, &at, flexible: true, "ShareGroupStatePartitionMetadataValue.TopicPartitionsInfo.topicName")
@@ -103,6 +113,7 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
             try skipTags(frame, &at, "ShareGroupStatePartitionMetadataValue.TopicPartitionsInfo")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += stringSize(self.topicName, flexible: true)
@@ -110,6 +121,7 @@ package struct ShareGroupStatePartitionMetadataValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeString(self.topicName, out, &at, flexible: true)

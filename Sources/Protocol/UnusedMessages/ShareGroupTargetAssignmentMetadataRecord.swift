@@ -13,16 +13,19 @@ package struct ShareGroupTargetAssignmentMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareGroupTargetAssignmentMetadataKey.groupId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
     }
@@ -40,6 +43,7 @@ package struct ShareGroupTargetAssignmentMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.assignmentEpoch = try readInt32(frame, &at, "ShareGroupTargetAssignmentMetadataValue.assignmentEpoch")
         var tagsLeft: UInt32 = try readUVarint(frame, &at, "ShareGroupTargetAssignmentMetadataValue")
@@ -54,6 +58,7 @@ package struct ShareGroupTargetAssignmentMetadataValue: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         if self.assignmentTimestamp != 0 {
@@ -62,6 +67,7 @@ package struct ShareGroupTargetAssignmentMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.assignmentEpoch, out, &at)
         var tags: UInt32 = 0

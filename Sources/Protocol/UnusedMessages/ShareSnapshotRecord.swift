@@ -16,18 +16,21 @@ package struct ShareSnapshotKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareSnapshotKey.groupId")
         self.topicId = try readUUID(frame, &at, "ShareSnapshotKey.topicId")
         self.partition = try readInt32(frame, &at, "ShareSnapshotKey.partition")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 20
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeUUID(self.topicId, out, &at)
@@ -53,6 +56,7 @@ package struct ShareSnapshotValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.snapshotEpoch = try readInt32(frame, &at, "ShareSnapshotValue.snapshotEpoch")
         self.stateEpoch = try readInt32(frame, &at, "ShareSnapshotValue.stateEpoch")
@@ -73,6 +77,7 @@ package struct ShareSnapshotValue: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 37
         size += arraySize(self.stateBatches, version: version, flexible: true)
@@ -82,6 +87,7 @@ package struct ShareSnapshotValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.snapshotEpoch, out, &at)
         writeInt32(self.stateEpoch, out, &at)
@@ -107,6 +113,7 @@ package struct ShareSnapshotValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareSnapshotValue.stateBatches.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "ShareSnapshotValue.stateBatches.lastOffset")
@@ -115,10 +122,12 @@ package struct ShareSnapshotValue: VersionedMessage {
             try skipTags(frame, &at, "ShareSnapshotValue.stateBatches")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 20
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)

@@ -16,18 +16,21 @@ package struct ShareUpdateKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "ShareUpdateKey.groupId")
         self.topicId = try readUUID(frame, &at, "ShareUpdateKey.topicId")
         self.partition = try readInt32(frame, &at, "ShareUpdateKey.partition")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 20
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeUUID(self.topicId, out, &at)
@@ -50,6 +53,7 @@ package struct ShareUpdateValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.snapshotEpoch = try readInt32(frame, &at, "ShareUpdateValue.snapshotEpoch")
         self.leaderEpoch = try readInt32(frame, &at, "ShareUpdateValue.leaderEpoch")
@@ -67,6 +71,7 @@ package struct ShareUpdateValue: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 17
         size += arraySize(self.stateBatches, version: version, flexible: true)
@@ -76,6 +81,7 @@ package struct ShareUpdateValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.snapshotEpoch, out, &at)
         writeInt32(self.leaderEpoch, out, &at)
@@ -98,6 +104,7 @@ package struct ShareUpdateValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareUpdateValue.stateBatches.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "ShareUpdateValue.stateBatches.lastOffset")
@@ -106,10 +113,12 @@ package struct ShareUpdateValue: VersionedMessage {
             try skipTags(frame, &at, "ShareUpdateValue.stateBatches")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 20
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)

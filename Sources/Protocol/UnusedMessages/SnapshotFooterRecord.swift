@@ -11,15 +11,18 @@ package struct SnapshotFooterRecord: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.version = try readInt16(frame, &at, "SnapshotFooterRecord.version")
         try skipTags(frame, &at, "SnapshotFooterRecord")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 3
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.version, out, &at)
         writeUVarint(0, out, &at)

@@ -12,16 +12,19 @@ package struct SnapshotHeaderRecord: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.version = try readInt16(frame, &at, "SnapshotHeaderRecord.version")
         self.lastContainedLogTimestamp = try readInt64(frame, &at, "SnapshotHeaderRecord.lastContainedLogTimestamp")
         try skipTags(frame, &at, "SnapshotHeaderRecord")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 11
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.version, out, &at)
         writeInt64(self.lastContainedLogTimestamp, out, &at)

@@ -14,11 +14,13 @@ package struct StreamsGroupCurrentMemberAssignmentKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupCurrentMemberAssignmentKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "StreamsGroupCurrentMemberAssignmentKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct StreamsGroupCurrentMemberAssignmentKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -51,6 +54,7 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.memberEpoch = try readInt32(frame, &at, "StreamsGroupCurrentMemberAssignmentValue.memberEpoch")
         self.previousMemberEpoch = try readInt32(frame, &at, "StreamsGroupCurrentMemberAssignmentValue.previousMemberEpoch")
@@ -64,6 +68,7 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
         try skipTags(frame, &at, "StreamsGroupCurrentMemberAssignmentValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 10
         size += arraySize(self.activeTasks, version: version, flexible: true)
@@ -75,6 +80,7 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.memberEpoch, out, &at)
         writeInt32(self.previousMemberEpoch, out, &at)
@@ -95,6 +101,7 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupCurrentMemberAssignmentValue.TaskIds.subtopologyId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "StreamsGroupCurrentMemberAssignmentValue.TaskIds.partitions")
@@ -110,6 +117,7 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
             }
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -120,6 +128,7 @@ package struct StreamsGroupCurrentMemberAssignmentValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)

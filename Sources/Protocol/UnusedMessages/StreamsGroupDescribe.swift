@@ -15,6 +15,7 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupIds = try readStrings(frame, &at, flexible: true, "StreamsGroupDescribeRequest.groupIds")
         self.includeAuthorizedOperations = try readBool(frame, &at, "StreamsGroupDescribeRequest.includeAuthorizedOperations")
@@ -24,6 +25,7 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
         try skipTags(frame, &at, "StreamsGroupDescribeRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || !self.includeTopologyDescription, "StreamsGroupDescribeRequest.includeTopologyDescription would be lost")
         var size: Int = 2
@@ -34,6 +36,7 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeStrings(self.groupIds, out, &at, flexible: true)
         writeBool(self.includeAuthorizedOperations, out, &at)
@@ -54,18 +57,21 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "StreamsGroupDescribeResponse.throttleTimeMs")
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "StreamsGroupDescribeResponse.groups")
         try skipTags(frame, &at, "StreamsGroupDescribeResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.groups, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
@@ -79,6 +85,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.activeTasks = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupDescribeResponse.Assignment.activeTasks")
             self.standbyTasks = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupDescribeResponse.Assignment.standbyTasks")
@@ -86,6 +93,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.Assignment")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.activeTasks, version: version, flexible: true)
@@ -94,6 +102,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.activeTasks, out, &at, version: version, flexible: true)
             writeArray(self.standbyTasks, out, &at, version: version, flexible: true)
@@ -118,6 +127,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "StreamsGroupDescribeResponse.groups.errorCode")
             self.errorMessage = try readNullableString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.errorMessage")
@@ -136,6 +146,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.groups")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 1 || self.topologyDescription == nil, "StreamsGroupDescribeResponse.groups.topologyDescription would be lost")
             assert(version >= 1 || self.topologyDescriptionStatus == 0, "StreamsGroupDescribeResponse.groups.topologyDescriptionStatus would be lost")
@@ -153,6 +164,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.errorMessage, out, &at, flexible: true)
@@ -178,18 +190,21 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.Endpoint.host")
             self.port = try readUInt16(frame, &at, "StreamsGroupDescribeResponse.Endpoint.port")
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.Endpoint")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.host, out, &at, flexible: true)
             writeUInt16(self.port, out, &at)
@@ -203,12 +218,14 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.KeyValue.key")
             self.value = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.KeyValue.value")
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.KeyValue")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.key, flexible: true)
@@ -216,6 +233,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeString(self.value, out, &at, flexible: true)
@@ -242,6 +260,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.memberId = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.members.memberId")
             self.memberEpoch = try readInt32(frame, &at, "StreamsGroupDescribeResponse.groups.members.memberEpoch")
@@ -261,6 +280,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.groups.members")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 10
             size += stringSize(self.memberId, flexible: true)
@@ -278,6 +298,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.memberId, out, &at, flexible: true)
             writeInt32(self.memberEpoch, out, &at)
@@ -307,6 +328,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.topology.subtopologies.subtopologyId")
             self.sourceTopics = try readStrings(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.topology.subtopologies.sourceTopics")
@@ -316,6 +338,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.groups.topology.subtopologies")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -326,6 +349,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeStrings(self.sourceTopics, out, &at, flexible: true)
@@ -342,12 +366,14 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TaskIds.subtopologyId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TaskIds.partitions")
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TaskIds")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -355,6 +381,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -369,6 +396,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TaskOffset.subtopologyId")
             self.partition = try readInt32(frame, &at, "StreamsGroupDescribeResponse.TaskOffset.partition")
@@ -376,12 +404,14 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TaskOffset")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.subtopologyId, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeInt32(self.partition, out, &at)
@@ -398,6 +428,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TopicInfo.name")
             self.partitions = try readInt32(frame, &at, "StreamsGroupDescribeResponse.TopicInfo.partitions")
@@ -406,6 +437,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TopicInfo")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.name, flexible: true)
@@ -413,6 +445,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt32(self.partitions, out, &at)
@@ -428,18 +461,21 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "StreamsGroupDescribeResponse.groups.topology.epoch")
             self.subtopologies = try readNullableArray(frame, &at, version: version, flexible: true, elementSizeMin: 6, "StreamsGroupDescribeResponse.groups.topology.subtopologies")
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.groups.topology")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += arraySize(self.subtopologies, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeArray(self.subtopologies, out, &at, version: version, flexible: true)
@@ -453,12 +489,14 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologies = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupDescribeResponse.TopologyDescription.subtopologies")
             self.globalStores = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 15, "StreamsGroupDescribeResponse.TopologyDescription.globalStores")
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TopologyDescription")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.subtopologies, version: version, flexible: true)
@@ -466,6 +504,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.subtopologies, out, &at, version: version, flexible: true)
             writeArray(self.globalStores, out, &at, version: version, flexible: true)
@@ -479,12 +518,14 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.source = try TopologyDescriptionNode(frame, &at, version: version)
             self.processor = try TopologyDescriptionNode(frame, &at, version: version)
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TopologyDescriptionGlobalStore")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += self.source.size(version: version)
@@ -492,6 +533,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             self.source.write(out, &at, version: version)
             self.processor.write(out, &at, version: version)
@@ -509,6 +551,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TopologyDescriptionNode.name")
             self.nodeType = try readInt8(frame, &at, "StreamsGroupDescribeResponse.TopologyDescriptionNode.nodeType")
@@ -519,6 +562,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TopologyDescriptionNode")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 2
             size += stringSize(self.name, flexible: true)
@@ -529,6 +573,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt8(self.nodeType, out, &at)
@@ -546,12 +591,14 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.TopologyDescriptionSubtopology.subtopologyId")
             self.nodes = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 7, "StreamsGroupDescribeResponse.TopologyDescriptionSubtopology.nodes")
             try skipTags(frame, &at, "StreamsGroupDescribeResponse.TopologyDescriptionSubtopology")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -559,6 +606,7 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeArray(self.nodes, out, &at, version: version, flexible: true)

@@ -29,6 +29,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.groupId")
         self.memberId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.memberId")
@@ -50,6 +51,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
         try skipTags(frame, &at, "StreamsGroupHeartbeatRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 14
         size += stringSize(self.groupId, flexible: true)
@@ -68,6 +70,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeString(self.memberId, out, &at, flexible: true)
@@ -96,6 +99,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.sourceTopics = try readIntegers(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.topology.subtopologies.copartitionGroups.sourceTopics")
             self.sourceTopicRegex = try readIntegers(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.topology.subtopologies.copartitionGroups.sourceTopicRegex")
@@ -103,6 +107,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.topology.subtopologies.copartitionGroups")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += integersSize(self.sourceTopics, flexible: true)
@@ -111,6 +116,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeIntegers(self.sourceTopics, out, &at, flexible: true)
             writeIntegers(self.sourceTopicRegex, out, &at, flexible: true)
@@ -125,18 +131,21 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.Endpoint.host")
             self.port = try readUInt16(frame, &at, "StreamsGroupHeartbeatRequest.Endpoint.port")
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.Endpoint")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.host, out, &at, flexible: true)
             writeUInt16(self.port, out, &at)
@@ -150,12 +159,14 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.KeyValue.key")
             self.value = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.KeyValue.value")
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.KeyValue")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.key, flexible: true)
@@ -163,6 +174,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeString(self.value, out, &at, flexible: true)
@@ -181,6 +193,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.topology.subtopologies.subtopologyId")
             self.sourceTopics = try readStrings(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.topology.subtopologies.sourceTopics")
@@ -192,6 +205,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.topology.subtopologies")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -204,6 +218,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeStrings(self.sourceTopics, out, &at, flexible: true)
@@ -222,12 +237,14 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.TaskIds.subtopologyId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.TaskIds.partitions")
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.TaskIds")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -235,6 +252,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -249,6 +267,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.TaskOffset.subtopologyId")
             self.partition = try readInt32(frame, &at, "StreamsGroupHeartbeatRequest.TaskOffset.partition")
@@ -256,12 +275,14 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.TaskOffset")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.subtopologyId, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeInt32(self.partition, out, &at)
@@ -278,6 +299,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatRequest.TopicInfo.name")
             self.partitions = try readInt32(frame, &at, "StreamsGroupHeartbeatRequest.TopicInfo.partitions")
@@ -286,6 +308,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.TopicInfo")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.name, flexible: true)
@@ -293,6 +316,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt32(self.partitions, out, &at)
@@ -308,18 +332,21 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.epoch = try readInt32(frame, &at, "StreamsGroupHeartbeatRequest.topology.epoch")
             self.subtopologies = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "StreamsGroupHeartbeatRequest.topology.subtopologies")
             try skipTags(frame, &at, "StreamsGroupHeartbeatRequest.topology")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += arraySize(self.subtopologies, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.epoch, out, &at)
             writeArray(self.subtopologies, out, &at, version: version, flexible: true)
@@ -352,6 +379,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "StreamsGroupHeartbeatResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "StreamsGroupHeartbeatResponse.errorCode")
@@ -378,6 +406,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
         try skipTags(frame, &at, "StreamsGroupHeartbeatResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version <= 0 || self.acceptableRecoveryLagLegacy == 0, "StreamsGroupHeartbeatResponse.acceptableRecoveryLagLegacy would be lost")
         assert(version >= 1 || !self.topologyDescriptionRequired, "StreamsGroupHeartbeatResponse.topologyDescriptionRequired would be lost")
@@ -401,6 +430,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -433,18 +463,21 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.Endpoint.host")
             self.port = try readUInt16(frame, &at, "StreamsGroupHeartbeatResponse.Endpoint.port")
             try skipTags(frame, &at, "StreamsGroupHeartbeatResponse.Endpoint")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.host, out, &at, flexible: true)
             writeUInt16(self.port, out, &at)
@@ -459,6 +492,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.userEndpoint = try Endpoint(frame, &at, version: version)
             self.activePartitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupHeartbeatResponse.partitionsByUserEndpoint.activePartitions")
@@ -466,6 +500,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupHeartbeatResponse.partitionsByUserEndpoint")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += self.userEndpoint.size(version: version)
@@ -474,6 +509,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             self.userEndpoint.write(out, &at, version: version)
             writeArray(self.activePartitions, out, &at, version: version, flexible: true)
@@ -488,18 +524,21 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.statusCode = try readInt8(frame, &at, "StreamsGroupHeartbeatResponse.Status.statusCode")
             self.statusDetail = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.Status.statusDetail")
             try skipTags(frame, &at, "StreamsGroupHeartbeatResponse.Status")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 2
             size += stringSize(self.statusDetail, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt8(self.statusCode, out, &at)
             writeString(self.statusDetail, out, &at, flexible: true)
@@ -513,12 +552,14 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.TaskIds.subtopologyId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.TaskIds.partitions")
             try skipTags(frame, &at, "StreamsGroupHeartbeatResponse.TaskIds")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -526,6 +567,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -539,12 +581,14 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topic = try readString(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.TopicPartition.topic")
             self.partitions = try readIntegers(frame, &at, flexible: true, "StreamsGroupHeartbeatResponse.TopicPartition.partitions")
             try skipTags(frame, &at, "StreamsGroupHeartbeatResponse.TopicPartition")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topic, flexible: true)
@@ -552,6 +596,7 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topic, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)

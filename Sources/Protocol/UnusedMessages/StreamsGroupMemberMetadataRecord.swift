@@ -14,11 +14,13 @@ package struct StreamsGroupMemberMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupMemberMetadataKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "StreamsGroupMemberMetadataKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct StreamsGroupMemberMetadataKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -51,6 +54,7 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.instanceId = try readNullableString(frame, &at, flexible: true, "StreamsGroupMemberMetadataValue.instanceId")
         self.rackId = try readNullableString(frame, &at, flexible: true, "StreamsGroupMemberMetadataValue.rackId")
@@ -64,6 +68,7 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
         try skipTags(frame, &at, "StreamsGroupMemberMetadataValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 9
         size += nullableStringSize(self.instanceId, flexible: true)
@@ -76,6 +81,7 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.instanceId, out, &at, flexible: true)
         writeNullableString(self.rackId, out, &at, flexible: true)
@@ -95,18 +101,21 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.host = try readString(frame, &at, flexible: true, "StreamsGroupMemberMetadataValue.Endpoint.host")
             self.port = try readUInt16(frame, &at, "StreamsGroupMemberMetadataValue.Endpoint.port")
             try skipTags(frame, &at, "StreamsGroupMemberMetadataValue.Endpoint")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.host, out, &at, flexible: true)
             writeUInt16(self.port, out, &at)
@@ -120,12 +129,14 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "StreamsGroupMemberMetadataValue.KeyValue.key")
             self.value = try readString(frame, &at, flexible: true, "StreamsGroupMemberMetadataValue.KeyValue.value")
             try skipTags(frame, &at, "StreamsGroupMemberMetadataValue.KeyValue")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.key, flexible: true)
@@ -133,6 +144,7 @@ package struct StreamsGroupMemberMetadataValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeString(self.value, out, &at, flexible: true)

@@ -13,16 +13,19 @@ package struct StreamsGroupMetadataKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupMetadataKey.groupId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
     }
@@ -44,6 +47,7 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.epoch = try readInt32(frame, &at, "StreamsGroupMetadataValue.epoch")
         self.metadataHash = try readInt64(frame, &at, "StreamsGroupMetadataValue.metadataHash")
@@ -65,6 +69,7 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 13
         if self.validatedTopologyEpoch != -1 {
@@ -82,6 +87,7 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.epoch, out, &at)
         writeInt64(self.metadataHash, out, &at)
@@ -115,12 +121,14 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "StreamsGroupMetadataValue.LastAssignmentConfig.key")
             self.value = try readString(frame, &at, flexible: true, "StreamsGroupMetadataValue.LastAssignmentConfig.value")
             try skipTags(frame, &at, "StreamsGroupMetadataValue.LastAssignmentConfig")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.key, flexible: true)
@@ -128,6 +136,7 @@ package struct StreamsGroupMetadataValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeString(self.value, out, &at, flexible: true)

@@ -14,11 +14,13 @@ package struct StreamsGroupTargetAssignmentMemberKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupTargetAssignmentMemberKey.groupId")
         self.memberId = try readString(frame, &at, flexible: false, "StreamsGroupTargetAssignmentMemberKey.memberId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
@@ -26,6 +28,7 @@ package struct StreamsGroupTargetAssignmentMemberKey: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
         writeString(self.memberId, out, &at, flexible: false)
@@ -45,6 +48,7 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.activeTasks = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupTargetAssignmentMemberValue.activeTasks")
         self.standbyTasks = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupTargetAssignmentMemberValue.standbyTasks")
@@ -52,6 +56,7 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
         try skipTags(frame, &at, "StreamsGroupTargetAssignmentMemberValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.activeTasks, version: version, flexible: true)
@@ -60,6 +65,7 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.activeTasks, out, &at, version: version, flexible: true)
         writeArray(self.standbyTasks, out, &at, version: version, flexible: true)
@@ -73,12 +79,14 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupTargetAssignmentMemberValue.TaskIds.subtopologyId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "StreamsGroupTargetAssignmentMemberValue.TaskIds.partitions")
             try skipTags(frame, &at, "StreamsGroupTargetAssignmentMemberValue.TaskIds")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -86,6 +94,7 @@ package struct StreamsGroupTargetAssignmentMemberValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeIntegers(self.partitions, out, &at, flexible: true)

@@ -16,6 +16,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "StreamsGroupTopologyDescriptionUpdateRequest.groupId")
         self.memberId = try readString(frame, &at, flexible: true, "StreamsGroupTopologyDescriptionUpdateRequest.memberId")
@@ -24,6 +25,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
         try skipTags(frame, &at, "StreamsGroupTopologyDescriptionUpdateRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += stringSize(self.groupId, flexible: true)
@@ -32,6 +34,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeString(self.memberId, out, &at, flexible: true)
@@ -46,12 +49,14 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologies = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescription.subtopologies")
             self.globalStores = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 15, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescription.globalStores")
             try skipTags(frame, &at, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescription")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += arraySize(self.subtopologies, version: version, flexible: true)
@@ -59,6 +64,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeArray(self.subtopologies, out, &at, version: version, flexible: true)
             writeArray(self.globalStores, out, &at, version: version, flexible: true)
@@ -72,12 +78,14 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.source = try TopologyDescriptionNode(frame, &at, version: version)
             self.processor = try TopologyDescriptionNode(frame, &at, version: version)
             try skipTags(frame, &at, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionGlobalStore")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += self.source.size(version: version)
@@ -85,6 +93,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             self.source.write(out, &at, version: version)
             self.processor.write(out, &at, version: version)
@@ -102,6 +111,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionNode.name")
             self.nodeType = try readInt8(frame, &at, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionNode.nodeType")
@@ -112,6 +122,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
             try skipTags(frame, &at, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionNode")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 2
             size += stringSize(self.name, flexible: true)
@@ -122,6 +133,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt8(self.nodeType, out, &at)
@@ -139,12 +151,14 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionSubtopology.subtopologyId")
             self.nodes = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 7, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionSubtopology.nodes")
             try skipTags(frame, &at, "StreamsGroupTopologyDescriptionUpdateRequest.TopologyDescriptionSubtopology")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -152,6 +166,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeArray(self.nodes, out, &at, version: version, flexible: true)
@@ -171,6 +186,7 @@ package struct StreamsGroupTopologyDescriptionUpdateResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "StreamsGroupTopologyDescriptionUpdateResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "StreamsGroupTopologyDescriptionUpdateResponse.errorCode")
@@ -178,12 +194,14 @@ package struct StreamsGroupTopologyDescriptionUpdateResponse: VersionedMessage {
         try skipTags(frame, &at, "StreamsGroupTopologyDescriptionUpdateResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

@@ -13,16 +13,19 @@ package struct StreamsGroupTopologyKey: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: false, "StreamsGroupTopologyKey.groupId")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 0
         size += stringSize(self.groupId, flexible: false)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: false)
     }
@@ -40,18 +43,21 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.epoch = try readInt32(frame, &at, "StreamsGroupTopologyValue.epoch")
         self.subtopologies = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "StreamsGroupTopologyValue.subtopologies")
         try skipTags(frame, &at, "StreamsGroupTopologyValue")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.subtopologies, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.epoch, out, &at)
         writeArray(self.subtopologies, out, &at, version: version, flexible: true)
@@ -65,6 +71,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.sourceTopics = try readIntegers(frame, &at, flexible: true, "StreamsGroupTopologyValue.subtopologies.copartitionGroups.sourceTopics")
             self.sourceTopicRegex = try readIntegers(frame, &at, flexible: true, "StreamsGroupTopologyValue.subtopologies.copartitionGroups.sourceTopicRegex")
@@ -72,6 +79,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupTopologyValue.subtopologies.copartitionGroups")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += integersSize(self.sourceTopics, flexible: true)
@@ -80,6 +88,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeIntegers(self.sourceTopics, out, &at, flexible: true)
             writeIntegers(self.sourceTopicRegex, out, &at, flexible: true)
@@ -99,6 +108,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.subtopologyId = try readString(frame, &at, flexible: true, "StreamsGroupTopologyValue.subtopologies.subtopologyId")
             self.sourceTopics = try readStrings(frame, &at, flexible: true, "StreamsGroupTopologyValue.subtopologies.sourceTopics")
@@ -110,6 +120,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupTopologyValue.subtopologies")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.subtopologyId, flexible: true)
@@ -122,6 +133,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.subtopologyId, out, &at, flexible: true)
             writeStrings(self.sourceTopics, out, &at, flexible: true)
@@ -140,12 +152,14 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.key = try readString(frame, &at, flexible: true, "StreamsGroupTopologyValue.TopicConfig.key")
             self.value = try readString(frame, &at, flexible: true, "StreamsGroupTopologyValue.TopicConfig.value")
             try skipTags(frame, &at, "StreamsGroupTopologyValue.TopicConfig")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.key, flexible: true)
@@ -153,6 +167,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.key, out, &at, flexible: true)
             writeString(self.value, out, &at, flexible: true)
@@ -168,6 +183,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "StreamsGroupTopologyValue.TopicInfo.name")
             self.partitions = try readInt32(frame, &at, "StreamsGroupTopologyValue.TopicInfo.partitions")
@@ -176,6 +192,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             try skipTags(frame, &at, "StreamsGroupTopologyValue.TopicInfo")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.name, flexible: true)
@@ -183,6 +200,7 @@ package struct StreamsGroupTopologyValue: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeInt32(self.partitions, out, &at)

@@ -13,15 +13,18 @@ package struct UnregisterControllerRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.controllerId = try readInt32(frame, &at, "UnregisterControllerRequest.controllerId")
         try skipTags(frame, &at, "UnregisterControllerRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         return 5
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.controllerId, out, &at)
         writeUVarint(0, out, &at)
@@ -39,6 +42,7 @@ package struct UnregisterControllerResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "UnregisterControllerResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "UnregisterControllerResponse.errorCode")
@@ -46,12 +50,14 @@ package struct UnregisterControllerResponse: VersionedMessage {
         try skipTags(frame, &at, "UnregisterControllerResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)

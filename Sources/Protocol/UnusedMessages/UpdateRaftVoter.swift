@@ -19,6 +19,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clusterId = try readNullableString(frame, &at, flexible: true, "UpdateRaftVoterRequest.clusterId")
         self.currentLeaderEpoch = try readInt32(frame, &at, "UpdateRaftVoterRequest.currentLeaderEpoch")
@@ -29,6 +30,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
         try skipTags(frame, &at, "UpdateRaftVoterRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 25
         size += nullableStringSize(self.clusterId, flexible: true)
@@ -37,6 +39,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.clusterId, out, &at, flexible: true)
         writeInt32(self.currentLeaderEpoch, out, &at)
@@ -53,16 +56,19 @@ package struct UpdateRaftVoterRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.minSupportedVersion = try readInt16(frame, &at, "UpdateRaftVoterRequest.kRaftVersionFeature.minSupportedVersion")
             self.maxSupportedVersion = try readInt16(frame, &at, "UpdateRaftVoterRequest.kRaftVersionFeature.maxSupportedVersion")
             try skipTags(frame, &at, "UpdateRaftVoterRequest.kRaftVersionFeature")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 5
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.minSupportedVersion, out, &at)
             writeInt16(self.maxSupportedVersion, out, &at)
@@ -77,6 +83,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "UpdateRaftVoterRequest.listeners.name")
             self.host = try readString(frame, &at, flexible: true, "UpdateRaftVoterRequest.listeners.host")
@@ -84,6 +91,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
             try skipTags(frame, &at, "UpdateRaftVoterRequest.listeners")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.name, flexible: true)
@@ -91,6 +99,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -111,6 +120,7 @@ package struct UpdateRaftVoterResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "UpdateRaftVoterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "UpdateRaftVoterResponse.errorCode")
@@ -126,6 +136,7 @@ package struct UpdateRaftVoterResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         if self.currentLeader != CurrentLeader() {
@@ -134,6 +145,7 @@ package struct UpdateRaftVoterResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -154,6 +166,7 @@ package struct UpdateRaftVoterResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "UpdateRaftVoterResponse.currentLeader.leaderId")
             self.leaderEpoch = try readInt32(frame, &at, "UpdateRaftVoterResponse.currentLeader.leaderEpoch")
@@ -162,12 +175,14 @@ package struct UpdateRaftVoterResponse: VersionedMessage {
             try skipTags(frame, &at, "UpdateRaftVoterResponse.currentLeader")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 13
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.leaderId, out, &at)
             writeInt32(self.leaderEpoch, out, &at)

@@ -16,6 +16,7 @@ package struct VoteRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.clusterId = try readNullableString(frame, &at, flexible: true, "VoteRequest.clusterId")
         if version >= 1 {
@@ -25,6 +26,7 @@ package struct VoteRequest: RequestMessage {
         try skipTags(frame, &at, "VoteRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += nullableStringSize(self.clusterId, flexible: true)
@@ -35,6 +37,7 @@ package struct VoteRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.clusterId, out, &at, flexible: true)
         if version >= 1 {
@@ -56,6 +59,7 @@ package struct VoteRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "VoteRequest.topics.partitions.partitionIndex")
             self.replicaEpoch = try readInt32(frame, &at, "VoteRequest.topics.partitions.replicaEpoch")
@@ -72,6 +76,7 @@ package struct VoteRequest: RequestMessage {
             try skipTags(frame, &at, "VoteRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             assert(version >= 2 || !self.preVote, "VoteRequest.topics.partitions.preVote would be lost")
             var size: Int = 25
@@ -84,6 +89,7 @@ package struct VoteRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt32(self.replicaEpoch, out, &at)
@@ -107,12 +113,14 @@ package struct VoteRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "VoteRequest.topics.topicName")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 25, "VoteRequest.topics.partitions")
             try skipTags(frame, &at, "VoteRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
@@ -120,6 +128,7 @@ package struct VoteRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -139,6 +148,7 @@ package struct VoteResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.errorCode = try readInt16(frame, &at, "VoteResponse.errorCode")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "VoteResponse.topics")
@@ -154,6 +164,7 @@ package struct VoteResponse: VersionedMessage {
         }
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.nodeEndpoints.isEmpty, "VoteResponse.nodeEndpoints would be lost")
         var size: Int = 3
@@ -164,6 +175,7 @@ package struct VoteResponse: VersionedMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.errorCode, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -183,6 +195,7 @@ package struct VoteResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "VoteResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "VoteResponse.nodeEndpoints.host")
@@ -190,12 +203,14 @@ package struct VoteResponse: VersionedMessage {
             try skipTags(frame, &at, "VoteResponse.nodeEndpoints")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += stringSize(self.host, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -213,6 +228,7 @@ package struct VoteResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "VoteResponse.topics.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "VoteResponse.topics.partitions.errorCode")
@@ -222,10 +238,12 @@ package struct VoteResponse: VersionedMessage {
             try skipTags(frame, &at, "VoteResponse.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 16
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -242,12 +260,14 @@ package struct VoteResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "VoteResponse.topics.topicName")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 16, "VoteResponse.topics.partitions")
             try skipTags(frame, &at, "VoteResponse.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 1
             size += stringSize(self.topicName, flexible: true)
@@ -255,6 +275,7 @@ package struct VoteResponse: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

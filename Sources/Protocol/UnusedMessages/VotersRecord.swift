@@ -13,18 +13,21 @@ package struct VotersRecord: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.version = try readInt16(frame, &at, "VotersRecord.version")
         self.voters = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 27, "VotersRecord.voters")
         try skipTags(frame, &at, "VotersRecord")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 3
         size += arraySize(self.voters, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.version, out, &at)
         writeArray(self.voters, out, &at, version: version, flexible: true)
@@ -38,6 +41,7 @@ package struct VotersRecord: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "VotersRecord.voters.endpoints.name")
             self.host = try readString(frame, &at, flexible: true, "VotersRecord.voters.endpoints.host")
@@ -45,6 +49,7 @@ package struct VotersRecord: VersionedMessage {
             try skipTags(frame, &at, "VotersRecord.voters.endpoints")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 3
             size += stringSize(self.name, flexible: true)
@@ -52,6 +57,7 @@ package struct VotersRecord: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.name, out, &at, flexible: true)
             writeString(self.host, out, &at, flexible: true)
@@ -66,16 +72,19 @@ package struct VotersRecord: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.minSupportedVersion = try readInt16(frame, &at, "VotersRecord.voters.kRaftVersionFeature.minSupportedVersion")
             self.maxSupportedVersion = try readInt16(frame, &at, "VotersRecord.voters.kRaftVersionFeature.maxSupportedVersion")
             try skipTags(frame, &at, "VotersRecord.voters.kRaftVersionFeature")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 5
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.minSupportedVersion, out, &at)
             writeInt16(self.maxSupportedVersion, out, &at)
@@ -91,6 +100,7 @@ package struct VotersRecord: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.voterId = try readInt32(frame, &at, "VotersRecord.voters.voterId")
             self.voterDirectoryId = try readUUID(frame, &at, "VotersRecord.voters.voterDirectoryId")
@@ -99,6 +109,7 @@ package struct VotersRecord: VersionedMessage {
             try skipTags(frame, &at, "VotersRecord.voters")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 21
             size += arraySize(self.endpoints, version: version, flexible: true)
@@ -106,6 +117,7 @@ package struct VotersRecord: VersionedMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.voterId, out, &at)
             writeUUID(self.voterDirectoryId, out, &at)

@@ -15,12 +15,14 @@ package struct WriteShareGroupStateRequest: RequestMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readString(frame, &at, flexible: true, "WriteShareGroupStateRequest.groupId")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "WriteShareGroupStateRequest.topics")
         try skipTags(frame, &at, "WriteShareGroupStateRequest")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += stringSize(self.groupId, flexible: true)
@@ -28,6 +30,7 @@ package struct WriteShareGroupStateRequest: RequestMessage {
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeString(self.groupId, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -44,6 +47,7 @@ package struct WriteShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "WriteShareGroupStateRequest.topics.partitions.partition")
             self.stateEpoch = try readInt32(frame, &at, "WriteShareGroupStateRequest.topics.partitions.stateEpoch")
@@ -56,6 +60,7 @@ package struct WriteShareGroupStateRequest: RequestMessage {
             try skipTags(frame, &at, "WriteShareGroupStateRequest.topics.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 21
             if version >= 1 {
@@ -65,6 +70,7 @@ package struct WriteShareGroupStateRequest: RequestMessage {
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt32(self.stateEpoch, out, &at)
@@ -86,6 +92,7 @@ package struct WriteShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "WriteShareGroupStateRequest.topics.partitions.stateBatches.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "WriteShareGroupStateRequest.topics.partitions.stateBatches.lastOffset")
@@ -94,10 +101,12 @@ package struct WriteShareGroupStateRequest: RequestMessage {
             try skipTags(frame, &at, "WriteShareGroupStateRequest.topics.partitions.stateBatches")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             return 20
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)
@@ -113,18 +122,21 @@ package struct WriteShareGroupStateRequest: RequestMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "WriteShareGroupStateRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "WriteShareGroupStateRequest.topics.partitions")
             try skipTags(frame, &at, "WriteShareGroupStateRequest.topics")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -142,17 +154,20 @@ package struct WriteShareGroupStateResponse: VersionedMessage {
 
     package init() {}
 
+    @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.results = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "WriteShareGroupStateResponse.results")
         try skipTags(frame, &at, "WriteShareGroupStateResponse")
     }
 
+    @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.results, version: version, flexible: true)
         return size
     }
 
+    @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
@@ -165,6 +180,7 @@ package struct WriteShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partition = try readInt32(frame, &at, "WriteShareGroupStateResponse.results.partitions.partition")
             self.errorCode = try readInt16(frame, &at, "WriteShareGroupStateResponse.results.partitions.errorCode")
@@ -172,12 +188,14 @@ package struct WriteShareGroupStateResponse: VersionedMessage {
             try skipTags(frame, &at, "WriteShareGroupStateResponse.results.partitions")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partition, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -192,18 +210,21 @@ package struct WriteShareGroupStateResponse: VersionedMessage {
 
         package init() {}
 
+        @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "WriteShareGroupStateResponse.results.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 8, "WriteShareGroupStateResponse.results.partitions")
             try skipTags(frame, &at, "WriteShareGroupStateResponse.results")
         }
 
+        @_optimize(none)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
+        @_optimize(none)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

@@ -5,7 +5,8 @@ package import Vocabulary
 /// The number of elements of an array; nil for null.
 /// - Parameter elementSizeMin: the fewest bytes that one element can take, at least one.
 /// - Throws: `.countTooLarge` when that many elements cannot lie in what is left of the frame.
-@inlinable
+@usableFromInline
+@inline(never)
 package func readArrayCount(
     _ frame: RawSpan, _ at: inout Int, flexible: Bool, elementSizeMin: Int, _ field: StaticString = ""
 ) throws(WireError) -> Int? {
@@ -25,12 +26,14 @@ package func readArrayCount(
 
 /// How many elements to reserve room for at once: all of a few, but of many no more memory than the frame has
 /// bytes left, because elements can be larger in memory than on the wire. The array then grows as they arrive.
-@inlinable
+@usableFromInline
+@inline(never)
 package func reservation(for count: Int, stride: Int, bytesLeft: Int) -> Int {
     count <= 16 ? count : min(count, max(16, bytesLeft / max(stride, 1)))
 }
 
 @inlinable
+@inline(never)
 package func readNullableArray<Element: Message>(
     _ frame: RawSpan, _ at: inout Int, version: Int16, flexible: Bool, elementSizeMin: Int,
     _ field: StaticString = ""
@@ -57,6 +60,8 @@ package func readArray<Element: Message>(
 }
 
 @inlinable
+@inline(never)
+@_specialize(where Element == Int32)
 package func readNullableIntegers<Element: FixedWidthInteger & BitwiseCopyable>(
     _ frame: RawSpan, _ at: inout Int, flexible: Bool, _ field: StaticString = ""
 ) throws(WireError) -> [Element]? {

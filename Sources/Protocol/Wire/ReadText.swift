@@ -28,7 +28,8 @@ package func readByteRange(
     return try range(of: length, frame, &at, start, field)
 }
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func readString(
     _ frame: RawSpan, _ at: inout Int, flexible: Bool, _ field: StaticString = ""
 ) throws(WireError) -> String {
@@ -39,7 +40,8 @@ package func readString(
     return try text(frame, place, field)
 }
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func readNullableString(
     _ frame: RawSpan, _ at: inout Int, flexible: Bool, _ field: StaticString = ""
 ) throws(WireError) -> String? {
@@ -47,7 +49,8 @@ package func readNullableString(
     return try text(frame, place, field)
 }
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func readBytes(
     _ frame: RawSpan, _ at: inout Int, flexible: Bool, _ field: StaticString = ""
 ) throws(WireError) -> [UInt8] {
@@ -58,7 +61,8 @@ package func readBytes(
     return copy(frame, place)
 }
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func readNullableBytes(
     _ frame: RawSpan, _ at: inout Int, flexible: Bool, _ field: StaticString = ""
 ) throws(WireError) -> [UInt8]? {

@@ -15,7 +15,8 @@ package struct TaggedField {
 }
 
 /// Reads the next tagged field's number and size; nil after the last. `left` is the count, read before.
-@inlinable
+@usableFromInline
+@inline(never)
 package func nextTag(
     _ frame: RawSpan, _ at: inout Int, _ left: inout UInt32, _ field: StaticString = ""
 ) throws(WireError) -> TaggedField? {
@@ -37,20 +38,23 @@ package func checkEnd(of tag: TaggedField, _ at: Int, _ field: StaticString = ""
 }
 
 /// Skips all tagged fields of a structure that knows none.
-@inlinable
+@usableFromInline
+@inline(never)
 package func skipTags(_ frame: RawSpan, _ at: inout Int, _ field: StaticString = "") throws(WireError) {
     var left = try readUVarint(frame, &at, field)
     while let tag = try nextTag(frame, &at, &left, field) { at = tag.end }
 }
 
 /// The bytes that a tagged field takes: number, size and value.
-@inlinable
+@usableFromInline
+@inline(never)
 package func taggedFieldSize(_ number: UInt32, byteCount: Int) -> Int {
     uvarintSize(number) + uvarintSize(UInt32(truncatingIfNeeded: byteCount)) + byteCount
 }
 
 /// What comes before a tagged field's value.
-@inlinable
+@usableFromInline
+@inline(never)
 package func writeTag(
     _ number: UInt32, byteCount: Int, _ out: UnsafeMutableRawBufferPointer, _ at: inout Int
 ) {

@@ -25,17 +25,21 @@ package struct WireError: Error, Equatable, Sendable, CustomStringConvertible {
         case taggedFieldSize(tag: UInt32)
     }
 
-    package let reason: Reason
+    /// Boxed, so that the error is one word: every `try` on the way up inlines a copy of a typed error.
+    private indirect enum Storage: Sendable {
+        case fields(Reason, position: Int, label: StaticString)
+    }
+    private let storage: Storage
+
+    package var reason: Reason { switch storage { case .fields(let reason, _, _): reason } }
     /// The offset in the frame where the broken value begins.
-    package let position: Int
-    private let label: StaticString
+    package var position: Int { switch storage { case .fields(_, let position, _): position } }
+    private var label: StaticString { switch storage { case .fields(_, _, let label): label } }
 
     @usableFromInline
     @inline(never)
     package init(_ reason: Reason, at position: Int, _ field: StaticString) {
-        self.reason = reason
-        self.position = position
-        self.label = field
+        storage = .fields(reason, position: position, label: field)
     }
 
     /// The field's path, as in `MetadataRequest.topics.name`; empty when hand-written code gave none.

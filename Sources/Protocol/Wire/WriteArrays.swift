@@ -3,12 +3,14 @@ package import Vocabulary
 // Arrays; see `ReadArrays.swift` for the layout. One function serves arrays that may be null and those that may
 // not: the generated code passes an empty array where a version knows no null.
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func countSize(_ count: Int, flexible: Bool) -> Int {
     flexible ? uvarintSize(UInt32(truncatingIfNeeded: count + 1)) : 4
 }
 
 @inlinable
+@inline(never)
 package func arraySize<Element: Message>(_ value: [Element]?, version: Int16, flexible: Bool) -> Int {
     guard let value else { return countSize(-1, flexible: flexible) }
     var size = countSize(value.count, flexible: flexible)
@@ -17,6 +19,7 @@ package func arraySize<Element: Message>(_ value: [Element]?, version: Int16, fl
 }
 
 @inlinable
+@inline(never)
 package func integersSize<Element: FixedWidthInteger & BitwiseCopyable>(
     _ value: [Element]?, flexible: Bool
 ) -> Int {
@@ -43,6 +46,7 @@ package func nullableStructSize<Structure: Message>(_ value: Structure?, version
 }
 
 @inlinable
+@inline(never)
 package func writeArray<Element: Message>(
     _ value: [Element]?, _ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16, flexible: Bool
 ) {
@@ -52,6 +56,8 @@ package func writeArray<Element: Message>(
 }
 
 @inlinable
+@inline(never)
+@_specialize(where Element == Int32)
 package func writeIntegers<Element: FixedWidthInteger & BitwiseCopyable>(
     _ value: [Element]?, _ out: UnsafeMutableRawBufferPointer, _ at: inout Int, flexible: Bool
 ) {

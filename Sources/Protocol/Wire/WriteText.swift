@@ -26,13 +26,15 @@ package func compactSize(_ byteCount: Int) -> Int {
     uvarintSize(UInt32(truncatingIfNeeded: byteCount + 1)) + byteCount
 }
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func stringSize(_ value: String, flexible: Bool) -> Int {
     let byteCount = writtenBytes(value)
     return flexible ? compactSize(byteCount) : 2 + byteCount
 }
 
-@inlinable
+@usableFromInline
+@inline(never)
 package func nullableStringSize(_ value: String?, flexible: Bool) -> Int {
     guard let value else { return flexible ? 1 : 2 }
     return stringSize(value, flexible: flexible)
@@ -100,7 +102,8 @@ package func writeNullableBytes(
 }
 
 /// A byte or element count, or -1 for null: an int32, or a varint of one more.
-@inlinable
+@usableFromInline
+@inline(never)
 package func writeCount(
     _ count: Int, _ out: UnsafeMutableRawBufferPointer, _ at: inout Int, flexible: Bool
 ) {

@@ -14,6 +14,7 @@ package struct DirectoryIdentity: Equatable, Sendable {
 
     static let fileName = "meta.properties"
 
+    @_optimize(none)
     func encode() -> [UInt8] {
         Array(
             """
@@ -25,6 +26,7 @@ package struct DirectoryIdentity: Equatable, Sendable {
             """.utf8)
     }
 
+    @_optimize(none)
     static func decode(_ bytes: [UInt8], path: String) throws(LogDirectoryError) -> DirectoryIdentity {
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw .damaged(path: path, detail: "invalid UTF-8")

@@ -28,6 +28,7 @@ extension Log {
     }
 
     /// Puts what was announced in their place; its name is on the disk. An error leaves the old ones where they were.
+    @_optimize(none)
     func replace(_ old: ArraySlice<SegmentView>, now: Timestamp) throws(DiskError) -> Bool {
         guard let first = old.first, let compacted = announcedCompaction?.path, let place = place(of: old) else { return false }
         announcedCompaction = nil

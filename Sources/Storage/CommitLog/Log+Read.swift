@@ -11,12 +11,14 @@ extension Log {
 
     package func byteCount(from: Offset, bound: Offset) -> Int { reader.byteCount(from: from, bound: bound) }
 
+    @_optimize(none)
     package func offset(atOrAfter timestamp: Timestamp, bound: Offset) throws(LogError) -> TimestampedOffset?
     {
         var lookUp = reader.timeLookUp(atOrAfter: timestamp, bound: bound)
         return try lookUp.finish()
     }
 
+    @_optimize(none)
     package func maxTimestamp(bound: Offset? = nil) throws(LogError) -> TimestampedOffset? {
         var lookUp = reader.maxTimestampLookUp(bound: bound ?? endOffset)
         return try lookUp.finish()

@@ -30,6 +30,7 @@ struct BurstMark {
 extension Log {
     /// Undoes a burst that failed. Memory goes back for certain; what the disk refuses to take back now is cut before
     /// the next append, so that no later crash can bring refused records to light.
+    @_optimize(none)
     func takeBack(_ mark: BurstMark) {
         for (producerID, state) in undo.reversed() { producerStates[producerID] = state }
         undo.removeAll(keepingCapacity: true)

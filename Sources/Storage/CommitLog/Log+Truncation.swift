@@ -90,6 +90,7 @@ extension Log {
     }
 
     /// Throws everything away and begins anew at `offset`: a follower too far behind its leader's log start.
+    @_optimize(none)
     package func truncateFully(startAt offset: Offset, now: Timestamp) throws(LogError) {
         do throws(DiskError) {
             try manifest.discard()

@@ -61,6 +61,7 @@ extension LogDirectory {
     }
 
     /// Kafka's form: `orders-0.<32 hex digits>-delete`, cut so that it is a file name still.
+    @_optimize(none)
     private func setAside(
         _ partition: TopicPartition, _ topicID: TopicID, _ suffix: String
     ) throws(DiskError) -> String {

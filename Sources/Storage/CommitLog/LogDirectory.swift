@@ -81,6 +81,7 @@ package final class LogDirectory: Sendable {
     }
 
     /// Falls back to the copy in `storage-epoch` if `meta.properties` is not intact.
+    @_optimize(none)
     private static func readIdentity(_ disk: any Disk) throws(LogDirectoryError) -> (identity: DirectoryIdentity?, isIntact: Bool) {
         do {
             guard let bytes = try disk.readWhole(DirectoryIdentity.fileName) else {

@@ -2,7 +2,7 @@ package import Ports
 package import Vocabulary
 
 /// What a log cannot do, and how far it reaches.
-package enum LogError: Error, Equatable, Sendable {
+package indirect enum LogError: Error, Equatable, Sendable {
     /// The machine's failure: the whole log directory's matter.
     case disk(DiskError)
     /// Bytes that were there are damaged, with sound ones behind them: the partition goes offline, nothing is cut.

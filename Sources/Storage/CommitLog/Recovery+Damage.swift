@@ -41,6 +41,7 @@ extension Recovery {
     /// there are two causes. A power loss keeps any of the pages that were not synced; a page that never reached the
     /// disk reads as zeros to the end of a sector. Nothing behind such a hole can have been acknowledged, for a sync
     /// would have written the hole too: it is cut, and reported. Anything else is damage to bytes that were there.
+    @_optimize(none)
     mutating func cutOrReport(_ index: Int, at position: Int64, _ expected: Offset, _ detail: String) throws {
         let segment = log.segments[index]
         if let durable = start.durableOffset, expected < durable {

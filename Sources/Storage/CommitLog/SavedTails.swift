@@ -40,6 +40,7 @@ extension Log {
     ///
     /// - Returns: the directory's name.
     /// - Throws: `.disk` with `.noSpace` if the copy would take more than half of the free space.
+    @_optimize(none)
     package func saveTail(from offset: Offset, now: Timestamp) throws(LogError) -> String {
         var parts = segments[segmentIndex(for: offset)...].map {
             (segment: $0, position: Int64(0), baseOffset: $0.baseOffset)

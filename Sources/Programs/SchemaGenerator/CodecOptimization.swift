@@ -1,0 +1,14 @@
+/// Chooses how a message's decoder and encoder are compiled. Both are sequences of calls into `Wire`, so optimizing
+/// them mostly means specializing its array functions for each struct. Only frequent messages repay that build time.
+enum CodecOptimization {
+    /// Name prefixes of the messages that producers and consumers cause in steady state.
+    private static let frequent: [String] = [
+        "Produce", "Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "Heartbeat",
+        "ConsumerGroupHeartbeat", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "WriteTxnMarkers",
+        "TxnOffsetCommit", "TransactionLog",
+    ]
+
+    static func attribute(forMessage name: String) -> String {
+        frequent.contains(where: name.hasPrefix) ? "@inline(never)" : "@_optimize(none)"
+    }
+}
