@@ -95,8 +95,10 @@ let modules: [Module] = [
     Module(layer: .broker, name: "Broker", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Ports", "Journal", "CommitLog", "Partitions", "Loops", "Quorum",
                                 "Znodes", "Serving", "Upkeep"]),
 
-    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "CEvent", "Metadata", "Messages", "Ports", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep",
-                             "Broker"],
+    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Ports", "Messages", "Partitions", "Loops", "Serving", "Upkeep", "Broker"],
+         packages: ["Logging"]),
+    Module(layer: .host, name: "Server", optimization: .off,
+         uses: ["Vocabulary", "CLinux", "CEvent", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Host"],
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep", "Broker", "Wire", "Messages",
@@ -104,11 +106,12 @@ let modules: [Module] = [
          packages: ["HashTreeCollections"]),
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
+    Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Client"]),
     Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Host"],
          packages: ["Histogram"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Loops", "Quorum", "Broker", "Host", "ClientRuntime"],
+                "Metadata", "Loops", "Quorum", "Broker", "Host", "Server", "Admin", "ClientRuntime"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
     Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
@@ -138,11 +141,11 @@ let tests: [(name: String, uses: [String])] = [
     ("RecordsTests", ["Records", "Wire", "CChecksums", "Vocabulary"]),
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
-    ("ClientTests", ["Client", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
+    ("ClientTests", ["Client", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
     ("BrokerTests", ["Partitions", "Loops", "Quorum", "Znodes", "Serving", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("HostTests", ["Host", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Serving", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
+    ("HostTests", ["Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Serving", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
 
 /// Directories of data that tests read in place.

@@ -50,6 +50,7 @@ package struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// - Returns: nil unless `text` is `host:port` or `[v6]:port`; the port may be left out.
+    @_optimize(none)
     package init?(_ text: some StringProtocol, portDefault: Int32 = 9092) {
         var host = String(text)
         var port = portDefault
@@ -64,6 +65,7 @@ package struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// A comma-separated list, as in `--bootstrap`.
+    @_optimize(none)
     package static func list(_ text: some StringProtocol, portDefault: Int32 = 9092) -> [Endpoint]? {
         let endpoints = text.split(separator: ",").map { Endpoint($0, portDefault: portDefault) }
         return endpoints.isEmpty || endpoints.contains(nil) ? nil : endpoints.compactMap { $0 }

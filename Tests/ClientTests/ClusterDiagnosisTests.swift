@@ -1,3 +1,4 @@
+import Admin
 import Messages
 import Testing
 import Vocabulary

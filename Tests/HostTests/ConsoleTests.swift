@@ -1,6 +1,7 @@
 import Glibc
 import Host
 import Logging
+import Server
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct ConsoleTests {

@@ -7,6 +7,7 @@ import Testing
 import Vocabulary
 
 @testable import Host
+@testable import Server
 
 struct ForeignDirectoryTests {
     private let root = TemporaryDirectory()

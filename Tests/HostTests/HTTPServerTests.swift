@@ -1,5 +1,6 @@
 import Glibc
 import Host
+import Server
 import Synchronization
 import Testing
 

@@ -3,6 +3,7 @@ import Glibc
 import Host
 import Logging
 import Loops
+import Server
 import Testing
 
 /// Whole brokers on real sockets and files, that form a quorum in this process.

@@ -7,6 +7,7 @@ import Testing
 import Vocabulary
 
 @testable import Host
+@testable import Server
 
 /// `/ready` and offline recovery, on real sockets and files.
 @Suite(.timeLimit(.minutes(1)), .serialized) struct NodeOperationsTests {

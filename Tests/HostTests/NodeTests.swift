@@ -1,7 +1,7 @@
 import Glibc
-import Host
 import Logging
 import Messages
+import Server
 import Testing
 
 /// A whole broker on real sockets and files.

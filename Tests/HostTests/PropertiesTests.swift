@@ -1,4 +1,4 @@
-import Host
+import Server
 import Testing
 
 struct PropertiesTests {

@@ -1,5 +1,5 @@
-import Host
 import Loops
+import Server
 import Testing
 
 struct QuorumSettingsTests {

@@ -3,6 +3,7 @@ import Glibc
 import Host
 import Loops
 import Ports
+import Server
 import Synchronization
 import Testing
 import Vocabulary

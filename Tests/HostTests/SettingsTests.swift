@@ -2,6 +2,7 @@ import Glibc
 import Host
 import Loops
 import Metadata
+import Server
 import Testing
 
 struct SettingsTests {

@@ -5,6 +5,7 @@ import Testing
 import Vocabulary
 
 @testable import Host
+@testable import Server
 
 @Suite(.timeLimit(.minutes(1))) struct SlowDNSTests {
     /// Each lookup blocks until the test supplies its answer.

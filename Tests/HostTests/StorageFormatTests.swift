@@ -4,6 +4,7 @@ import Host
 import Logging
 import Loops
 import Quorum
+import Server
 import Testing
 import Vocabulary
 

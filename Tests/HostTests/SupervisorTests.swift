@@ -1,6 +1,6 @@
 import CLinux
 import Glibc
-import Host
+import Server
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct SupervisorTests {

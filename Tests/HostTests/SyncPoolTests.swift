@@ -1,10 +1,11 @@
 import Dispatch
-import Host
 import Ports
 import SimulatedDisk
 import Synchronization
 import Testing
 import Vocabulary
+
+@testable import Host
 
 @Suite(.timeLimit(.minutes(1))) struct SyncPoolTests {
     @Test func `everyone who asks is answered, and who asks while a target is synced shares the next sync`()

@@ -1,11 +1,13 @@
 import Glibc
-import Host
 import Logging
 import Loops
 import Ports
+import Server
 import Serving
 import Synchronization
 import Vocabulary
+
+@testable import Host
 
 /// A logic small enough to see through. A frame's first byte says what is wanted: `e` echoes the frame, `d`
 /// is not answered, `q` closes behind the answers before it, `n` answers a number of bytes, `f` a region of

@@ -1,9 +1,11 @@
 import Glibc
-import Host
 import Logging
 import Loops
+import Server
 import Synchronization
 import Vocabulary
+
+@testable import Host
 
 /// A logic for the quorum loop, small enough to see through: echoes frames of up to 1 MiB, answers `ruok`,
 /// which is no frame, with `imok`, and dials what it is told to. To a connection it has dialed it sends a

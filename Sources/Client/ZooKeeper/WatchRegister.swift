@@ -64,6 +64,7 @@ package struct WatchRegister: Sendable {
         var request = SetWatchesRequest(opCode)
         request.relativeZxid = relativeZxid
         var byteCount = 0
+        @inline(never)
         func add(_ paths: Set<ExactText>, to list: WritableKeyPath<SetWatchesRequest, [String]>) {
             for path in paths.sorted().map(\.text) {
                 request[keyPath: list].append(path)

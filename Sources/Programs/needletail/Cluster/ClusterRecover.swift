@@ -1,9 +1,9 @@
 import ArgumentParser
 import ClientRuntime
 import Glibc
-import Host
 import Loops
 import Quorum
+import Server
 import Vocabulary
 
 struct ClusterRecover: ParsableCommand {

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Host
+import Server
 
 /// `needletail dev`: a broker, or a cluster of some, to play and develop with, with nothing to configure.
 struct Dev: ParsableCommand {

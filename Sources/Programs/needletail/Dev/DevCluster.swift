@@ -2,7 +2,7 @@ import ArgumentParser
 import CLinux
 import ClientRuntime
 import Glibc
-import Host
+import Server
 
 /// `needletail dev --brokers N`: N brokers on this machine, each a process of its own with a configuration file that is
 /// written for it.

@@ -1,5 +1,6 @@
 import CLinux
 import Glibc
+import Host
 
 /// SIGTERM and SIGINT: the first asks for a graceful stop, the second ends the process at once.
 ///

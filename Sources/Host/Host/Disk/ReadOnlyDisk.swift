@@ -1,26 +1,26 @@
 import CLinux
 import Glibc
-import Ports
+package import Ports
 import Synchronization
 
 /// A directory whose owner is not known yet. It is neither created nor locked, and every change fails.
-final class ReadOnlyDisk: Disk {
-    let name: String
+package final class ReadOnlyDisk: Disk {
+    package let name: String
     /// Indexed by `FileID`. No descriptor stays open between calls.
     private let paths = Mutex<[String]>([])
 
-    init(_ path: String) { name = path }
+    package init(_ path: String) { name = path }
 
-    func list(_ directory: String) throws(DiskError) -> [DirectoryEntry] {
+    package func list(_ directory: String) throws(DiskError) -> [DirectoryEntry] {
         let entries = try DescriptorShortage.retry(
             freeDescriptor: { false }, { () throws(DiskError) in try PosixDisk.entries(of: full(directory)) })
         return entries.filter { !directory.isEmpty || $0.name != DirectoryLock.fileName }
     }
 
-    func exists(_ path: String) -> Bool { access(full(path), F_OK) == 0 }
-    func fileIdentity(_ path: String) -> UInt64? { FileOrigin(full(path))?.identity }
+    package func exists(_ path: String) -> Bool { access(full(path), F_OK) == 0 }
+    package func fileIdentity(_ path: String) -> UInt64? { FileOrigin(full(path))?.identity }
 
-    func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
+    package func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
         guard mode == .existing else { throw refusal }
         let path = full(path)
         guard access(path, F_OK) == 0 else { throw PosixDisk.error("open", path) }
@@ -30,16 +30,16 @@ final class ReadOnlyDisk: Disk {
         }
     }
 
-    func close(_ file: FileID) {}
+    package func close(_ file: FileID) {}
 
-    func size(_ file: FileID) throws(DiskError) -> Int64 {
+    package func size(_ file: FileID) throws(DiskError) -> Int64 {
         let path = paths.withLock { $0[file.value] }
         var status = stat()
         guard stat(path, &status) == 0 else { throw PosixDisk.error("stat", path) }
         return Int64(status.st_size)
     }
 
-    func read(_ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer)
+    package func read(_ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer)
         throws(DiskError) -> Int
     {
         let path = paths.withLock { $0[file.value] }
@@ -53,22 +53,26 @@ final class ReadOnlyDisk: Disk {
     }
 
     /// Reports nothing as cached, so that the caller uses `read`.
-    func readResident(_ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer) -> Int {
+    package func readResident(_ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer)
+        -> Int
+    {
         0
     }
 
-    func createDirectory(_ path: String) throws(DiskError) { throw refusal }
-    func removeDirectory(_ path: String) throws(DiskError) { throw refusal }
-    func rename(_ path: String, to newPath: String) throws(DiskError) { throw refusal }
-    func remove(_ path: String) throws(DiskError) { throw refusal }
-    func write(_ pieces: [UnsafeRawBufferPointer], to file: FileID, at position: Int64) throws(DiskError) {
+    package func createDirectory(_ path: String) throws(DiskError) { throw refusal }
+    package func removeDirectory(_ path: String) throws(DiskError) { throw refusal }
+    package func rename(_ path: String, to newPath: String) throws(DiskError) { throw refusal }
+    package func remove(_ path: String) throws(DiskError) { throw refusal }
+    package func write(_ pieces: [UnsafeRawBufferPointer], to file: FileID, at position: Int64)
+        throws(DiskError)
+    {
         throw refusal
     }
-    func truncate(_ file: FileID, to size: Int64) throws(DiskError) { throw refusal }
-    func reserve(_ file: FileID, upTo size: Int64) {}
-    func sync(_ target: SyncTarget) throws(DiskError) { throw refusal }
-    func syncAll() throws(DiskError) { throw refusal }
-    func space() throws(DiskError) -> DiskSpace { throw refusal }
+    package func truncate(_ file: FileID, to size: Int64) throws(DiskError) { throw refusal }
+    package func reserve(_ file: FileID, upTo size: Int64) {}
+    package func sync(_ target: SyncTarget) throws(DiskError) { throw refusal }
+    package func syncAll() throws(DiskError) { throw refusal }
+    package func space() throws(DiskError) -> DiskSpace { throw refusal }
 
     private var refusal: DiskError { PosixDisk.error("write", name, EROFS) }
     private func full(_ path: String) -> String { path.isEmpty ? name : "\(name)/\(path)" }

@@ -1,13 +1,13 @@
-import Loops
+package import Loops
 
 /// What the control loop says of its start and its end, and who waits for that.
-final class StartGate: Sendable {
-    enum Outcome: Sendable { case up, failed(StartError), stopped }
+package final class StartGate: Sendable {
+    package enum Outcome: Sendable { case up, failed(StartError), stopped }
     private let start = Monitor<Outcome?>(nil)
     private let end = Monitor<Outcome?>(nil)
 
     /// The first word counts, for the start and for the end.
-    func open(_ word: Outcome) {
+    package func open(_ word: Outcome) {
         Self.say(word, start)
         if case .up = word { return }
         Self.say(word, end)
@@ -19,11 +19,11 @@ final class StartGate: Sendable {
     }
 
     /// Blocks until it is known.
-    func wait() -> Outcome { start.wait { $0 } }
+    package func wait() -> Outcome { start.wait { $0 } }
 
     /// Blocks while the broker runs.
     /// - Returns: why it cannot go on; nil: it was told to stop.
-    func waitForEnd() -> StartError? {
+    package func waitForEnd() -> StartError? {
         if case .failed(let error) = end.wait({ $0 }) { error } else { nil }
     }
 }

@@ -8,18 +8,18 @@ import Synchronization
 /// Posting never blocks, since two loops that wait for each other would never wake. What bounds it is who posts:
 /// a connection has one request at another loop at a time, and one cold read; a partition has one sync under way,
 /// and tells a loop once that it moved on.
-final class Mailbox<Message: Sendable>: Sendable {
-    let descriptor: Int32
+package final class Mailbox<Message: Sendable>: Sendable {
+    package let descriptor: Int32
     private let messages = Mutex<[Message]>([])
 
-    init() {
+    package init() {
         descriptor = nt_eventfd()
         if descriptor < 0 { fatalError("eventfd: \(String(cString: strerror(errno)))") }
     }
 
     deinit { close(descriptor) }
 
-    func post(_ message: Message) {
+    package func post(_ message: Message) {
         let wasEmpty = messages.withLock { waiting in
             waiting.append(message)
             return waiting.count == 1
@@ -28,7 +28,7 @@ final class Mailbox<Message: Sendable>: Sendable {
     }
 
     /// Takes everything. `box` is emptied and its room is used for what comes next.
-    func drain(into box: inout [Message]) {
+    package func drain(into box: inout [Message]) {
         var one: UInt64 = 0
         _ = read(descriptor, &one, 8)
         box.removeAll(keepingCapacity: true)

@@ -1,3 +1,4 @@
+package import Host
 import Vocabulary
 
 /// HTTP for operators: `GET /metrics`, `/health` and `/ready`, and admin commands by POST. One thread; not on a hot path.

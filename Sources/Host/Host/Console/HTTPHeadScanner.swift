@@ -2,22 +2,24 @@
 ///
 /// evhttp truncates a line at NUL and accepts bare LF, folded lines and spaces in field names. A proxy could frame
 /// such a request differently, and most of it is no longer visible after parsing.
-struct HTTPHeadScanner {
+package struct HTTPHeadScanner {
     private static let fieldsMax = 256
     private static let tokenSymbols = Array("!#$%&'*+-.^_`|~".utf8)
 
     /// Limited by evhttp, which rejects an oversized head.
     private var line: [UInt8] = []
     private var lineCount = 0
-    private(set) var isMalformed = false
-    private(set) var isComplete = false
+    package private(set) var isMalformed = false
+    package private(set) var isComplete = false
 
-    var isValid: Bool { isComplete && !isMalformed }
-    var fieldCount: Int { max(0, lineCount - 1) }
+    package init() {}
+
+    package var isValid: Bool { isComplete && !isMalformed }
+    package var fieldCount: Int { max(0, lineCount - 1) }
 
     /// Consumes bytes up to the end of the head, or up to the first error.
     /// - Returns: how many of them belong to empty lines before the request line, which a server should ignore.
-    mutating func scan(_ bytes: some Sequence<UInt8>) -> Int {
+    package mutating func scan(_ bytes: Slice<UnsafeBufferPointer<UInt8>>) -> Int {
         var skipped = 0
         for byte in bytes {
             if lineCount == 0, line.isEmpty, byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") {

@@ -1,5 +1,6 @@
 import CEvent
 import Glibc
+import Host
 
 /// The HTTP server's libevent loop, listener and connections. Confined to one thread: other threads post to the
 /// mailbox, and never hold a libevent pointer.

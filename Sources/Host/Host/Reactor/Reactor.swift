@@ -2,7 +2,7 @@ import CLinux
 import Glibc
 package import Logging
 package import Loops
-package import Partitions
+import Partitions
 package import Ports
 import Synchronization
 package import Vocabulary
@@ -45,22 +45,22 @@ package final class Reactor: Sendable {
     package var requestBytes: Int { context.memory.taken }
 
     /// Both the control loop and the quorum loop have run since then.
-    var metadataLoopsRanAt: Instant {
+    package var metadataLoopsRanAt: Instant {
         Instant(nanoseconds: min(context.controlRanAt.load(ordering: .acquiring), context.quorumRanAt.load(ordering: .acquiring)))
     }
 
     /// What the control loop says of its start.
-    var gate: StartGate { context.gate }
+    package var gate: StartGate { context.gate }
 
     /// Gives a loop a message from outside of all loops.
-    func post(_ mail: Mail) { context.post(mail) }
+    package func post(_ mail: Mail) { context.post(mail) }
 
     /// Runs effects that arose before the loops ran.
     package func run(_ effects: [LoopEffect]) { context.run(effects) }
 
     /// Starts the control loop. Its logic is made on its thread, and stays there; nil when it could not be
     /// made.
-    package func startControl(_ make: @escaping @Sendable () -> (any ControlLogic)?) {
+    func startControl(_ make: @escaping @Sendable () -> (any ControlLogic)?) {
         let thread = HostThread("control") { [self] in
             guard let logic = make() else { return }
             ControlThread(context: context, logic: logic) { [self] in controlEnds.load(ordering: .acquiring) }
@@ -71,7 +71,7 @@ package final class Reactor: Sendable {
 
     /// Starts the quorum loop. Its logic is made on its thread, and stays there; nil when it could not be made:
     /// then its listeners are left open.
-    package func startQuorum<Logic: LoopLogic>(_ make: @escaping @Sendable () -> Logic?)
+    func startQuorum<Logic: LoopLogic>(_ make: @escaping @Sendable () -> Logic?)
     where Logic.Message == QuorumMessage {
         let thread = HostThread("quorum") { [self] in
             guard let logic = make() else { return }
@@ -85,7 +85,7 @@ package final class Reactor: Sendable {
     /// Starts the data loops; each one's logic is made on its thread. From here on connections are accepted.
     /// - Returns: false when the loops were to finish before: then none is started.
     @discardableResult
-    package func startLoops<Logic: LoopLogic>(_ make: @escaping @Sendable (LoopID) -> Logic) -> Bool
+    func startLoops<Logic: LoopLogic>(_ make: @escaping @Sendable (LoopID) -> Logic) -> Bool
     where Logic.Message == DataMessage {
         loops.withLock { loops in
             guard case .notStarted = loops else { return false }

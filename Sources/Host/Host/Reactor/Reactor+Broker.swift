@@ -1,7 +1,5 @@
-import Broker
-import Logging
-import Loops
-import Ports
+package import Broker
+package import Loops
 import Serving
 import Synchronization
 import Upkeep
@@ -13,21 +11,20 @@ extension DataLoop: LoopLogic {}
 
 extension QuorumLoop: LoopLogic {}
 
-/// The quorum loop and the control loop come up on their own threads, where they stay; the broker is shared by all.
-extension Node {
-    static func start(
-        _ reactor: Reactor, _ config: BrokerConfig, _ disks: [any Disk], _ journals: [any Disk], threads: Int
-    ) throws(SettingsProblems) -> Broker {
-        var generator = SystemRandomNumberGenerator()
-        let seed = generator.next()
-        let start: BrokerStart
-        do throws(StartError) {
-            start = try BrokerStart(config: config, disks: disks, journals: journals, random: &generator, seed: seed)
-        } catch {
-            throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
+/// The loop threads are generic, and are only specialized when this module starts them.
+extension Reactor {
+    /// - Returns: false if shutdown has already begun.
+    package func startDataLoops(of broker: Broker) -> Bool {
+        startLoops { id in
+            var generator = SystemRandomNumberGenerator()
+            return DataLoop(id: id, broker: broker, now: SystemClock.now(), seed: generator.next())
         }
+    }
+
+    /// Creates the quorum loop and then the control loop, each on its own thread.
+    package func startMetadataLoops(_ start: BrokerStart, recoveryThreads: Int) throws(StartError) {
         let failure = Monitor<StartError??>(nil)
-        reactor.startQuorum {
+        startQuorum {
             do throws(StartError) {
                 let loop = try start.quorumLoop(now: SystemClock.now())
                 failure.withLock { $0 = .some(nil) }
@@ -40,18 +37,19 @@ extension Node {
             }
         }
         if let error = failure.wait({ $0 }) {
-            reactor.finishQuorum(by: SystemClock.instant().adding(milliseconds: 1000))
-            throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
+            finishQuorum(by: SystemClock.instant().adding(milliseconds: 1000))
+            throw error
         }
-        reactor.startControl {
-            start.controlLoop(now: SystemClock.now()) { count, body in inParallel(count, threads: threads, body) }
+        startControl {
+            start.controlLoop(now: SystemClock.now()) { count, body in
+                Self.inParallel(count, threads: recoveryThreads, body)
+            }
         }
-        return start.broker
     }
 
     /// Calls `body` for each index below `count`, in some order, on that many threads; returns when all are
     /// done.
-    static func inParallel(_ count: Int, threads: Int, _ body: @escaping @Sendable (Int) -> Void) {
+    private static func inParallel(_ count: Int, threads: Int, _ body: @escaping @Sendable (Int) -> Void) {
         let next = Mutex(0)
         let chunk = max(1, min(64, count / (threads * 4)))
         let work: @Sendable () -> Void = {

@@ -1,5 +1,6 @@
 import CEvent
 import Glibc
+import Host
 
 /// One evhttp connection, which serves one request at a time. Confined to the thread of its `HTTPLoop`.
 ///

@@ -1,3 +1,4 @@
+package import Client
 package import Messages
 import Vocabulary
 

@@ -1,5 +1,5 @@
-package import Ports
-package import Vocabulary
+import Ports
+import Vocabulary
 
 /// Makes files of one disk durable, off the loops: a few threads, each blocked in one sync at a time.
 ///
@@ -8,8 +8,8 @@ package import Vocabulary
 /// (measured: 400 syncs a second by one thread, 7,000 by sixteen); when hundreds of targets wait, one
 /// `syncfs` serves them all. The owner tells the caller what became durable; after a failure everything
 /// fails, for good.
-package final class SyncPool<Owner: Sendable>: Sendable {
-    package typealias Done = @Sendable (_ owner: Owner, _ error: DiskError?) -> Void
+final class SyncPool<Owner: Sendable>: Sendable {
+    typealias Done = @Sendable (_ owner: Owner, _ error: DiskError?) -> Void
 
     private final class Job {
         let owner: Owner
@@ -49,7 +49,7 @@ package final class SyncPool<Owner: Sendable>: Sendable {
     }
 
     /// More waiting targets than this are served by one `syncfs`.
-    package static var syncAllAbove: Int { 200 }
+    static var syncAllAbove: Int { 200 }
     private let disk: any Disk
     private let threadsMax: Int
     private let observe: @Sendable (_ targets: Int, _ nanoseconds: Int64, _ failed: Bool) -> Void
@@ -60,7 +60,7 @@ package final class SyncPool<Owner: Sendable>: Sendable {
     private let open = Monitor<Set<ObjectIdentifier>>([])
 
     /// - Parameter observe: told of every sync: how many targets it served, how long it took.
-    package init(
+    init(
         disk: any Disk, threadsMax: Int = 16,
         observe: @escaping @Sendable (_ targets: Int, _ nanoseconds: Int64, _ failed: Bool) -> Void = {
             _, _, _ in
@@ -75,7 +75,7 @@ package final class SyncPool<Owner: Sendable>: Sendable {
 
     /// Asks for all of `targets`; `done` is called once, on a thread of the pool.
     /// - Parameter write: is written before; to the one target that there is then.
-    package func sync(_ targets: [SyncTarget], behind write: DurableWrite? = nil, owner: Owner, done: @escaping Done) {
+    func sync(_ targets: [SyncTarget], behind write: DurableWrite? = nil, owner: Owner, done: @escaping Done) {
         if targets.isEmpty { return done(owner, nil) }
         let distinct = targets.count == 1 ? targets : Array(Set(targets))
         let job = Job(owner: owner, write: write, remaining: distinct.count, done: done)
@@ -94,7 +94,7 @@ package final class SyncPool<Owner: Sendable>: Sendable {
     /// Waits until all that was asked for before this call is done and told. More may be asked for meanwhile.
     /// - Returns: false when some is still under way then: the disk may hang.
     @discardableResult
-    package func drain(by deadline: Instant) -> Bool {
+    func drain(by deadline: Instant) -> Bool {
         let asked = open.withLock { $0 }
         return open.wait(by: deadline) { $0.isDisjoint(with: asked) ? () : nil } != nil
     }
@@ -102,7 +102,7 @@ package final class SyncPool<Owner: Sendable>: Sendable {
     /// Finishes what is queued, then ends the threads.
     /// - Returns: false when one still runs then.
     @discardableResult
-    package func stop(by deadline: Instant) -> Bool {
+    func stop(by deadline: Instant) -> Bool {
         let threads = state.withLock { state in
             state.isStopping = true
             return state.threads
@@ -130,12 +130,8 @@ package final class SyncPool<Owner: Sendable>: Sendable {
             }
             switch work {
             case .stop: return
-            case .one(let target, let jobs):
-                perform([(target, jobs)]) { () throws(DiskError) in try disk.sync(target) }
-            case .all(let targets):
-                perform(targets) { () throws(DiskError) in
-                    try disk.syncAll()
-                }
+            case .one(let target, let jobs): perform([(target, jobs)], syncsAll: false)
+            case .all(let targets): perform(targets, syncsAll: true)
             }
         }
     }
@@ -173,11 +169,13 @@ package final class SyncPool<Owner: Sendable>: Sendable {
         }
     }
 
-    private func perform(_ targets: [(SyncTarget, [Job])], _ sync: () throws(DiskError) -> Void) {
+    private func perform(_ targets: [(SyncTarget, [Job])], syncsAll: Bool) {
         let start = SystemClock.instant()
         for (_, jobs) in targets { for job in jobs { writeOut(job) } }
         var failure: DiskError?
-        do { try sync() } catch {
+        do {
+            if syncsAll { try disk.syncAll() } else { try disk.sync(targets[0].0) }
+        } catch {
             // A file removed meanwhile has nothing left to make durable.
             if error.reason != .notFound { failure = error }
         }

@@ -1,10 +1,10 @@
 import Broker
 import CLinux
 import Glibc
+import Host
 package import Logging
 package import Loops
 import Ports
-import Serving
 import Synchronization
 import Vocabulary
 
@@ -50,8 +50,7 @@ package final class Node: Sendable {
         let syncNumbers = SyncNumbers()
         let reactor = Reactor(
             settings: settings.reactor, limits: limits, listeners: open.ofDataLoops,
-            quorumListeners: open.ofQuorumLoop, disks: all, logger: logger
-        ) { targets, nanoseconds, failed in syncNumbers.note(targets, nanoseconds, failed) }
+            quorumListeners: open.ofQuorumLoop, disks: all, logger: logger, observeSync: syncNumbers.observer)
 
         let broker: Broker
         do throws(SettingsProblems) {
@@ -61,7 +60,7 @@ package final class Node: Sendable {
             Self.release(all)
             throw error
         }
-        syncNumbers.metrics.withLock { $0 = broker.metrics }
+        syncNumbers.report(to: broker.metrics)
         let state = NodeState(started: started)
         httpListener = open.http
         http = open.ofHTTP.map { HTTPServer($0, respond: Console.routes(broker, reactor, limits, state)) }
@@ -88,11 +87,7 @@ package final class Node: Sendable {
             throw SettingsProblems(problems: [SettingsProblem(place: "broker", message: error.description)])
         case .up: break
         }
-        let isRunning = reactor.startLoops { [broker] id in
-            var generator = SystemRandomNumberGenerator()
-            return DataLoop(id: id, broker: broker, now: SystemClock.now(), seed: generator.next())
-        }
-        if !isRunning { return false }
+        if !reactor.startDataLoops(of: broker) { return false }
         _ = state.enter(.ready)
         let milliseconds = (SystemClock.instant() - state.started) / 1_000_000
         logger.info(
@@ -174,6 +169,20 @@ package final class Node: Sendable {
     }
 
     // MARK: - The parts
+
+    private static func start(
+        _ reactor: Reactor, _ config: BrokerConfig, _ disks: [any Disk], _ journals: [any Disk], threads: Int
+    ) throws(SettingsProblems) -> Broker {
+        var generator = SystemRandomNumberGenerator()
+        let seed = generator.next()
+        do throws(StartError) {
+            let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &generator, seed: seed)
+            try reactor.startMetadataLoops(start, recoveryThreads: threads)
+            return start.broker
+        } catch {
+            throw SettingsProblems(problems: [SettingsProblem(place: "log.dirs", message: error.description)])
+        }
+    }
 
     /// Before any directory is created or gets a lock file.
     static func checkDirectories(_ settings: BrokerSettings) throws(SettingsProblems) {
@@ -269,20 +278,6 @@ final class NodeState: Sendable {
     /// - Returns: the phase before.
     func enter(_ phase: Phase) -> Phase {
         Phase(rawValue: raw.max(phase.rawValue, ordering: .acquiringAndReleasing).oldValue)!
-    }
-}
-
-/// The pool's measurements before and after there is a broker to give them to.
-private final class SyncNumbers: Sendable {
-    let metrics = Mutex<Metrics?>(nil)
-
-    func note(_ targets: Int, _ nanoseconds: Int64, _ failed: Bool) {
-        metrics.withLock { $0 }?.update { counters in
-            counters.rounds += 1
-            counters.targets += UInt64(targets)
-            counters.nanoseconds += UInt64(max(0, nanoseconds))
-            if failed { counters.failures += 1 }
-        }
     }
 }
 

@@ -1,5 +1,6 @@
 import CLinux
 import Glibc
+import Host
 import Vocabulary
 
 /// Runs a few programs side by side, passes on what they say, and stops them together.

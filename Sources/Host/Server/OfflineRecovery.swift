@@ -1,5 +1,6 @@
 import CLinux
 import Glibc
+import Host
 package import Loops
 import Ports
 package import Quorum

@@ -1,4 +1,5 @@
 import CommitLog
+import Host
 import Loops
 import Ports
 import Quorum

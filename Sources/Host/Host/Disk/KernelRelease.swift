@@ -13,6 +13,7 @@ struct KernelRelease {
     }()
 
     /// Before Linux 5.8, `syncfs` returns success even if write-back failed.
+    @_optimize(none)
     var reportsSyncfsErrors: Bool {
         let numbers = text.split { !$0.isNumber }.prefix(2).compactMap { Int($0) }
         return numbers.count == 2 && (numbers[0], numbers[1]) >= (5, 8)

@@ -1,3 +1,4 @@
+package import Client
 import Messages
 package import Vocabulary
 package import Wire

@@ -1,15 +1,15 @@
 import CLinux
 import Glibc
-import Vocabulary
+package import Vocabulary
 
 /// State behind a lock, with threads that wait for it to change: what the host's pools are made of. Not for
 /// data loops, which never wait here.
-final class Monitor<State>: @unchecked Sendable {  // `state` is touched only under `mutex`.
+package final class Monitor<State>: @unchecked Sendable {  // `state` is touched only under `mutex`.
     private var state: State
     private let mutex: UnsafeMutablePointer<pthread_mutex_t>
     private let changed: UnsafeMutablePointer<pthread_cond_t>
 
-    init(_ state: sending State) {
+    package init(_ state: sending State) {
         self.state = state
         mutex = .allocate(capacity: 1)
         changed = .allocate(capacity: 1)
@@ -24,7 +24,7 @@ final class Monitor<State>: @unchecked Sendable {  // `state` is touched only un
         mutex.deallocate()
     }
 
-    func withLock<Result>(_ body: (inout State) -> Result) -> Result {
+    package func withLock<Result>(_ body: (inout State) -> Result) -> Result {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         return body(&state)
@@ -41,7 +41,7 @@ final class Monitor<State>: @unchecked Sendable {  // `state` is touched only un
     }
 
     /// Waits until `body` gives something, or until then.
-    func wait<Result>(by deadline: Instant, _ body: (inout State) -> Result?) -> Result? {
+    package func wait<Result>(by deadline: Instant, _ body: (inout State) -> Result?) -> Result? {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         while true {
@@ -51,5 +51,5 @@ final class Monitor<State>: @unchecked Sendable {  // `state` is touched only un
     }
 
     func wakeOne() { pthread_cond_signal(changed) }
-    func wakeAll() { pthread_cond_broadcast(changed) }
+    package func wakeAll() { pthread_cond_broadcast(changed) }
 }
