@@ -45,7 +45,7 @@ def check(cluster, manifest):
 
 
 def test_every_released_format_is_stored():
-    assert {archive.name.split("-")[0] for archive in STORED} >= {"f3186a8", "719c83e", "f61c61a"}
+    assert {archive.name.split("-")[0] for archive in STORED} >= {"f3186a8", "719c83e", "f61c61a", "02d5bda"}
 
 
 @pytest.mark.parametrize("archive", STORED, ids=lambda archive: archive.name.removesuffix(".tar.xz"))
