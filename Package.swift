@@ -173,6 +173,9 @@ let products: [String: (package: String, dependency: Package.Dependency)] = {
 let wanted: Set<String> = {
     guard let list = Context.environment["MODULES"] ?? Context.environment["ROOMS"] else { return Set(modules.map(\.name)) }
     var open = list.split(separator: ",").map(String.init)
+    for name in open where !modules.contains(where: { $0.name == name }) && !tests.contains(where: { $0.name == name + "Tests" }) {
+        fatalError("Unknown module \(name) in MODULES. Choose from: \(modules.map(\.name).joined(separator: ", ")).")
+    }
     open += tests.filter { list.split(separator: ",").contains($0.name.dropLast(5)) }.flatMap(\.uses)
     var closure: Set<String> = []
     while let name = open.popLast() {

@@ -1,0 +1,49 @@
+"""What Package.swift declares under each of its environment variables."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from broker import ROOT
+
+
+@pytest.fixture
+def manifest(tmp_path):
+    def load(**variables):
+        env = {name: value for name, value in os.environ.items() if name not in ("CANARIES", "MODULES", "ROOMS")}
+        command = ["swift", "package", "--scratch-path", tmp_path, "dump-package"]
+        done = subprocess.run(command, cwd=ROOT, env=env | variables, capture_output=True, text=True, check=True)
+        return json.loads(done.stdout)
+
+    return load
+
+
+def configurations_with_canaries(package):
+    settings = [setting for target in package["targets"] for setting in target["settings"]]
+    return {s.get("condition", {}).get("config", "all") for s in settings if "CANARIES" in str(s["kind"])}
+
+
+def test_executables_are_products_and_only_debug_builds_have_canaries(manifest):
+    package = manifest()
+    executables = {product["name"] for product in package["products"] if "executable" in product["type"]}
+    assert executables == {"needletail", "simulate", "schemagen"}
+    assert configurations_with_canaries(package) == {"debug"}
+
+
+@pytest.mark.parametrize(("value", "expected"), [("0", set()), ("1", {"all"})])
+def test_canaries_follow_the_value(manifest, value, expected):
+    assert configurations_with_canaries(manifest(CANARIES=value)) == expected
+
+
+@pytest.mark.parametrize("variable", ["MODULES", "ROOMS"])
+def test_one_module_can_be_selected(manifest, variable):
+    targets = {target["name"] for target in manifest(**{variable: "Consensus"})["targets"]}
+    assert targets == {"Consensus", "ConsensusTests", "Vocabulary", "VocabularyTests"}
+
+
+def test_an_unknown_module_is_named(manifest):
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        manifest(MODULES="Recrods")
+    assert "Unknown module Recrods" in failure.value.stderr
