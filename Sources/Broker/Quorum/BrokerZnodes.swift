@@ -15,6 +15,7 @@ enum BrokerZnodes {
     }
 
     /// Kafka's version 5, with the broker epoch, which Kafka takes from the znode's czxid.
+    @_optimize(none)
     static func registration(_ broker: NewBroker, at time: Timestamp) -> String {
         let endpoints = broker.endpoints.map { Escape.json("\($0.name)://\($0.host):\($0.port)") }
         let protocols = broker.endpoints.map { "\(Escape.json($0.name)):\"PLAINTEXT\"" }

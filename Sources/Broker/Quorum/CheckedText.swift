@@ -11,6 +11,7 @@ enum CheckedText {
     /// What stands before the checksum; behind it there may be anything.
     ///
     /// - Parameter name: the file's, for the error.
+    @_optimize(none)
     static func decode(
         _ bytes: some Collection<UInt8>, of name: String
     ) throws(QuorumError) -> [(name: Substring, value: Substring)] {

@@ -14,6 +14,7 @@ struct CommitHintFile {
     private(set) var position: LogPosition = .start
     private var nextWrite = Instant(nanoseconds: .min)
 
+    @_optimize(none)
     init(_ disk: any Disk) throws(DiskError) {
         self.disk = disk
         guard let bytes = try disk.readWhole(Self.path),

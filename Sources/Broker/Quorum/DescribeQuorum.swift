@@ -31,6 +31,7 @@ extension DescribeQuorumResponse {
     /// - Parameters:
     ///   - clients: where this broker's clients reach it. A cluster of one may have no listener for controllers:
     ///     there they are the controller's clients, too.
+    @_optimize(none)
     init(_ reply: QuorumReply, version: Int16, listener: String, clients: BrokerConfig.Endpoint?) {
         self.init()
         var data = PartitionData()

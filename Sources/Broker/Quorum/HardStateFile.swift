@@ -42,6 +42,7 @@ enum HardStateFile {
         [bytes.prefix(copyAt), bytes.dropFirst(copyAt)].allSatisfy { (try? CheckedText.decode($0, of: path)) == nil }
     }
 
+    @_optimize(none)
     private static func decodeCopy(_ bytes: ArraySlice<UInt8>) throws(QuorumError) -> HardState {
         var state = HardState()
         for (name, value) in try CheckedText.decode(bytes, of: "quorum-state") {
@@ -69,6 +70,7 @@ enum HardStateFile {
 
 extension ReplicaKey {
     /// `1@directory-id`
+    @_optimize(none)
     init?(text: some StringProtocol) {
         let parts = text.split(separator: "@", maxSplits: 1)
         guard parts.count == 2, let id = Int32(parts[0]), let directory = UUID128(String(parts[1])) else {

@@ -13,7 +13,7 @@ struct HeldAnswers {
     /// Until what they rest on is applied, in the order of their indexes.
     private var untilApplied: Deque<Held> = []
     /// Until it is proved that this leader still is one, by the proof's number.
-    private var untilProved: [UInt64: Held] = [:]
+    private var untilProved = [UInt64: Held]()
     private var nextProof: UInt64 = 1
 
     mutating func holdUntilApplied(_ held: Held) { untilApplied.append(held) }

@@ -22,7 +22,7 @@ final class LeaderQuestions {
 
     /// Begins anywhere: the leader may still answer what this broker asked before it was restarted, and that must find nobody.
     private var nextID: UInt64
-    private var underWay: [UInt64: (asker: Asker, connection: UInt64)] = [:]
+    private var underWay = [UInt64: (asker: Asker, connection: UInt64)]()
     /// The connection that questions go on as long as it stands: on another one they would overtake each other.
     private var route: UInt64?
     /// Asked while no leader was known, or while there was no room on the way to it.
@@ -102,9 +102,9 @@ final class LeaderQuestions {
     func giveUpUnderWay() { giveUp { _ in true } }
 
     private func giveUp(_ isLost: (_ connection: UInt64) -> Bool) {
-        let lost = underWay.filter { isLost($0.value.connection) }.sorted { $0.key < $1.key }
-        for (id, _) in lost { underWay[id] = nil }
-        for (_, question) in lost { answer(question.asker, .notLeader) }
+        let lost = underWay.compactMap { isLost($0.value.connection) ? $0.key : nil }.sorted()
+        let askers = lost.compactMap { underWay.removeValue(forKey: $0)?.asker }
+        for asker in askers { answer(asker, .notLeader) }
     }
 
     func expire() {

@@ -33,6 +33,7 @@ struct LogOpening {
         self.now = now
     }
 
+    @_optimize(none)
     mutating func open() throws -> QuorumLog {
         let disk = directory.disk
         let place = QuorumLog.topicPartition
@@ -67,6 +68,7 @@ struct LogOpening {
         }
     }
 
+    @_optimize(none)
     private mutating func finish(_ log: QuorumLog, _ start: RecoveryStart) throws -> QuorumLog {
         if let point = start.recoveryPoint, log.endOffset < point, point > snapshot.end {
             try lost(point, "the log ends at offset \(log.endOffset), but was fsynced up to \(point)")
@@ -90,6 +92,7 @@ struct LogOpening {
 
     /// The log must lead up to the snapshot, or what stands behind is of another history: a leader's snapshot came whole, and the crash came
     /// before the log had made room for it. A lone voter is sent none.
+    @_optimize(none)
     private mutating func leadUp(_ log: QuorumLog) throws {
         guard repairs, log.startOffset < snapshot.end, log.endOffset > snapshot.end else { return }
         do {
@@ -145,6 +148,7 @@ struct LogOpening {
         try owe(end, why)
     }
 
+    @_optimize(none)
     private mutating func owe(_ end: Offset, _ why: String) throws {
         let owes = LogPosition(end: end, term: hardState.term)
         hardState.owes = max(owes, hardState.owes ?? owes)
@@ -157,6 +161,7 @@ struct LogOpening {
 
     /// The snapshot is damaged, and without it what the log holds is of no use: all is missing. The snapshot is put aside under another
     /// name, should the others' be lost too.
+    @_optimize(none)
     mutating func giveUp(_ log: QuorumLog, _ why: String) throws {
         try owe(max(log.endOffset, snapshot.end), why)
         try log.restart(at: 0, now: now)

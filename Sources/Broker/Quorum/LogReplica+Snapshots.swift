@@ -70,6 +70,7 @@ extension LogReplica {
         if snapshot.synced() { finish(snapshot) }
     }
 
+    @_optimize(none)
     private func finish(_ snapshot: SnapshotInMaking) {
         snapshots.inMaking = nil
         // The leader's came meanwhile, and reaches further.
@@ -175,6 +176,7 @@ extension LogReplica {
     }
 
     /// The leader's snapshot takes the place of the log and of all that was applied.
+    @_optimize(none)
     func installSnapshot(_ id: SnapshotID) {
         guard let state = snapshots.arrived, state.header.id == id else {
             invariantFailed("snapshot \(id) was not received")

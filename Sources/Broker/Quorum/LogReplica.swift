@@ -49,7 +49,7 @@ final class LogReplica {
     /// Its disk is full: it must not lead until there is some space.
     private var awaitsSpace = false
     /// Messages that Raft did not believe.
-    private var doubts: [Doubt: RepeatedLine] = [:]
+    private var doubts = [Doubt: RepeatedLine]()
 
     init(
         _ me: ReplicaKey, _ found: QuorumFound, _ storage: StorageGuard, _ settings: QuorumSettings, chance: SeededGenerator,
@@ -344,6 +344,7 @@ final class LogReplica {
     }
 
     /// Raft counts on what the disk did not take: it begins anew with what lies there, as after a crash.
+    @_optimize(none)
     func restart() {
         mustRestart = false
         events.removeAll()

@@ -7,7 +7,7 @@ import Vocabulary
 struct LostBrokers {
     /// When it is to be looked who is lost; nil: nobody is, as far as is known.
     private(set) var nextLook: Instant?
-    private var dials: [UInt64: BrokerID] = [:]
+    private var dials = [UInt64: BrokerID]()
     private var lastNumber: UInt64 = 0
 
     /// Told from the tokens of the quorum's own connections.

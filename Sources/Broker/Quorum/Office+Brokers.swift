@@ -8,6 +8,7 @@ import Vocabulary
 /// The brokers, as the leader sees them: who is let in, and the znodes in which they and the cluster show.
 extension Office {
     /// Lets a broker in: its session, its znode and its registration, in one batch. The broker epoch is the znode's czxid.
+    @_optimize(none)
     func letIn(_ ask: JoinAsk, for asker: Asker) {
         var new = ask.broker
         // A sole voter must also check its logs before it leads, once other brokers may hold replicas.
@@ -40,6 +41,7 @@ extension Office {
 
     /// The same directories can serve one process at a time, so a broker that has them is the one before, come back. One with others
     /// waits until the session of the one before has expired.
+    @_optimize(none)
     private func checkDuplicate(of new: NewBroker) throws(MetadataError) {
         guard let old = state.metadata.image.brokers[new.id], !old.isFenced, old.incarnation != new.incarnation
         else { return }
@@ -95,6 +97,7 @@ extension Office {
     }
 
     /// Proposes the nodes above it that are missing.
+    @_optimize(none)
     private func makeParents(of path: String) {
         var parent = ""
         for part in path.exact.split(separator: "/").dropLast() {
@@ -130,6 +133,7 @@ extension Office {
     // MARK: - The cluster's own znodes
 
     /// A cluster's first transaction.
+    @_optimize(none)
     func formatIfNew() {
         guard state.metadata.image.clusterID == nil else { return }
         makeParents(of: BrokerZnodes.clusterID)

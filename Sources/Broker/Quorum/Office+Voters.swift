@@ -46,6 +46,7 @@ extension Office {
         replica.step(event)
     }
 
+    @_optimize(none)
     func voterChangeEnded(_ outcome: VoterChangeOutcome) {
         guard let asker = voterChange else { return }
         voterChange = nil
@@ -75,6 +76,7 @@ extension Office {
     }
 
     /// A stopped broker loses its vote first, or it would count against every majority. A running one still votes.
+    @_optimize(none)
     func unregister(_ id: BrokerID, for asker: Asker) {
         guard let voter = replica.voters.voter(id), voter.key != replica.me, brokerSession(id) == nil else {
             return enqueue(.unregisterBroker(id), for: asker)
@@ -87,6 +89,7 @@ extension Office {
         change(asker, .removeVoter(voter.key))
     }
 
+    @_optimize(none)
     private func transferLeadership(to id: BrokerID?, _ asker: Asker) {
         var target: ReplicaKey?
         if let id {

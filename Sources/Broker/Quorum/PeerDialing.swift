@@ -11,9 +11,9 @@ struct PeerDialing {
         case never
     }
 
-    private var targets: [PeerAddress: (standing: Standing, failures: Int)] = [:]
-    private var addresses: [UInt64: PeerAddress] = [:]  // By token.
-    private var reasons: [PeerAddress: String] = [:]
+    private var targets = [PeerAddress: (standing: Standing, failures: Int)]()
+    private var addresses = [UInt64: PeerAddress]()  // By token.
+    private var reasons = [PeerAddress: String]()
     private var nextToken: UInt64 = 1
     private var chance: SeededGenerator
 
@@ -34,7 +34,7 @@ struct PeerDialing {
     /// What to dial now.
     mutating func takeDue(now: Instant) -> [Dial] {
         guard let next = nextDial, next <= now else { return [] }
-        let due = targets.filter { if case .idle(let next) = $0.value.standing { next <= now } else { false } }.keys
+        let due = targets.compactMap { if case .idle(let next) = $0.value.standing, next <= now { $0.key } else { nil } }
         return due.sorted { ($0.host, $0.port) < ($1.host, $1.port) }.map { address in
             defer { nextToken += 1 }
             addresses[nextToken] = address
@@ -45,7 +45,7 @@ struct PeerDialing {
 
     /// The addresses of other brokers that are to be reached, sorted.
     var wanted: [PeerAddress] {
-        targets.filter { if case .never = $0.value.standing { false } else { true } }.keys.sorted { ($0.host, $0.port) < ($1.host, $1.port) }
+        targets.compactMap { if case .never = $0.value.standing { nil } else { $0.key } }.sorted { ($0.host, $0.port) < ($1.host, $1.port) }
     }
 
     /// Why the last attempt failed, unless one has succeeded since.

@@ -15,7 +15,7 @@ struct PeerHello: Equatable {
         var history: ClusterHistory?
         var isLogEmpty: Bool = true
         /// The storage epochs of the voters' directories, as far as the sender knows.
-        var storageEpochs: [UUID128: Int64] = [:]
+        var storageEpochs = [UUID128: Int64]()
         /// Of the whole log, committed or not.
         var terms = TermHistory()
         var committed: LogPosition = .start

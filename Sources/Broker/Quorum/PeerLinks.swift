@@ -37,7 +37,7 @@ final class PeerLinks {
     /// Where the configuration says that voters are.
     private let places: [PeerAddress]
     private let turn: LoopTurn
-    private var links: [UInt64: PeerLink] = [:]  // By connection.
+    private var links = [UInt64: PeerLink]()  // By connection.
     private var dialing: PeerDialing
     private var conflicts = RepeatedLine()
     private var refusedHellos = RepeatedLine()
@@ -92,6 +92,7 @@ final class PeerLinks {
     }
 
     /// The addresses from which nothing has been heard for `silenceMs`, and why.
+    @_optimize(none)
     func unreachable(silenceMs: Int64) -> [(address: PeerAddress, reason: String)] {
         dialing.wanted.compactMap { address in
             guard let link = all.last(where: { $0.dialed == address }) else {

@@ -113,6 +113,7 @@ extension QuorumMember {
         }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func reply(_ ticket: ReplyTicket, _ message: some Wire.Message) {
         turn.emit(.post(.data(.reply(ticket, ticket.frame(message)), to: ticket.loop)))
     }

@@ -8,6 +8,7 @@ import Vocabulary
 
 extension QuorumMember {
     /// Brings up the quorum loop on what its directory holds: the newest snapshot is read, and the log behind it.
+    @_optimize(none)
     package static func start(
         _ broker: Broker, _ directory: LogDirectory, seed: UInt64, turn: LoopTurn
     ) throws(StartError) -> QuorumMember {
@@ -59,6 +60,7 @@ extension QuorumMember {
 
     /// A broker that is a cluster by itself names itself its only voter, the first time; also where a log is from before there
     /// was a quorum.
+    @_optimize(none)
     private static func adoptAlone(
         _ config: BrokerConfig, _ directory: LogDirectory, _ me: ReplicaKey
     ) throws(StartError) {

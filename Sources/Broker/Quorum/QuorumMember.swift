@@ -36,6 +36,7 @@ package final class QuorumMember {
     private var forClients: Deque<ClientNews> = []
     private var clientAnswers: Deque<ClientNews> = []
 
+    @_optimize(none)
     init(
         _ broker: Broker, _ found: QuorumFound, _ storage: StorageGuard, _ state: ClusterState, me: ReplicaKey,
         chance: SeededGenerator, turn: LoopTurn

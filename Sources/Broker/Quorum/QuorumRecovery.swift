@@ -44,6 +44,7 @@ package struct QuorumRecovery {
     /// - Parameters:
     ///   - disk: the first log directory.
     ///   - survivors: other voters that still have their partitions. They lose only their votes.
+    @_optimize(none)
     package init(config: BrokerConfig, disk: any Disk, survivors: [BrokerID] = [], now: Timestamp)
         throws(StartError)
     {
@@ -94,6 +95,7 @@ package struct QuorumRecovery {
     }
 
     /// Takes effect when the snapshot gets its name. After a failure it can be run again.
+    @_optimize(none)
     package func apply(using random: inout some RandomNumberGenerator) throws(StartError) {
         let id = SnapshotID(
             end: plan.metadataEnd + Self.offsetMargin, term: LeaderEpoch(stored.term.value + Self.termMargin))
@@ -114,6 +116,7 @@ package struct QuorumRecovery {
         }
     }
 
+    @_optimize(none)
     private func setOldFilesAside(keeping kept: [String]) throws(DiskError) {
         let aside = "metadata.before.recovery.\(plan.metadataEnd)"
         try disk.createDirectory(aside)

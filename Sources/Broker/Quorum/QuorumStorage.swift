@@ -22,6 +22,7 @@ package enum QuorumStorage {
     /// that of a broker that does not belong to the first voters and learns of them from the quorum.
     ///
     /// - Throws: `.exists` when the directory holds a log or a snapshot already.
+    @_optimize(none)
     package static func writeBootstrap(disk: any Disk, voters: [QuorumVoter]) throws(DiskError) {
         try disk.createDirectory(QuorumLog.directory)
         for entry in try disk.list(QuorumLog.directory) where isOfQuorum(entry.name) {
@@ -30,6 +31,7 @@ package enum QuorumStorage {
         try writeVoters(disk: disk, voters: voters)
     }
 
+    @_optimize(none)
     static func writeVoters(disk: any Disk, voters: [QuorumVoter]) throws(DiskError) {
         try disk.createDirectory(QuorumLog.directory)
         let set = VoterSet(voters.map(\.voter))
@@ -49,6 +51,7 @@ package enum QuorumStorage {
         return try disk.list(QuorumLog.directory).contains { isOfQuorum($0.name) }
     }
 
+    @_optimize(none)
     static func hasSnapshot(_ disk: any Disk) throws(DiskError) -> Bool {
         guard disk.exists(QuorumLog.directory) else { return false }
         return try disk.list(QuorumLog.directory).contains { SnapshotFile.id(of: $0.name) != nil }
@@ -63,6 +66,7 @@ package enum QuorumStorage {
     /// - Parameter repairs: a replica of several may cut a damaged log: the rest comes from the others, and until it has come
     ///   it has no vote. A lone voter must not.
     /// - Throws: what cannot be used, and what to do about it.
+    @_optimize(none)
     static func open(
         _ directory: LogDirectory, repairs: Bool, now: Timestamp
     ) throws(StartError) -> QuorumFound {
@@ -106,11 +110,7 @@ package enum QuorumStorage {
             }
             found.restored.logStart = log.startOffset
             found.restored.runs = log.termRuns
-            for entry in found.entries {
-                if case .voters(let set) = entry.entry {
-                    found.restored.voterSets.append(PlacedVoterSet(offset: entry.offset, voters: set))
-                }
-            }
+            found.restored.voterSets += voterSets(in: found.entries)
             if repairs { try raiseTerm(of: &found, on: disk) }
             return found
         } catch let error as FieldError {
@@ -129,7 +129,14 @@ package enum QuorumStorage {
 }
 
 extension QuorumStorage {
+    private static func voterSets(in entries: [LoggedEntry]) -> [PlacedVoterSet] {
+        entries.compactMap {
+            if case .voters(let set) = $0.entry { PlacedVoterSet(offset: $0.offset, voters: set) } else { nil }
+        }
+    }
+
     /// A damaged copy is written anew, as long as the other one is sound.
+    @_optimize(none)
     private static func readHardState(_ disk: any Disk, repairs: Bool, _ warnings: inout [String]) throws -> HardState {
         guard let bytes = try disk.readWhole(HardStateFile.path) else { return HardState() }
         if repairs, HardStateFile.isLost(bytes) {
@@ -150,6 +157,7 @@ extension QuorumStorage {
     }
 
     /// A term below that of the log's last entry means that `quorum-state` was lost, and with it perhaps a vote.
+    @_optimize(none)
     private static func raiseTerm(of found: inout QuorumFound, on disk: any Disk) throws(DiskError) {
         let written = max(found.restored.runs.last?.term ?? 0, found.restored.snapshot.term)
         guard written > found.restored.hardState.term else { return }

@@ -24,7 +24,11 @@ struct QuorumWatch {
         // The first dials may still be under way, so the second warning comes sooner.
         nextWarning = turn.now.instant.adding(milliseconds: hasWarned ? Self.repeatMs : Self.repeatMs / 6)
         hasWarned = true
+        warn(replica, links, silenceMs: 2 * timeoutMs, turn: turn)
+    }
 
+    @_optimize(none)
+    private func warn(_ replica: LogReplica, _ links: PeerLinks, silenceMs: Int64, turn: LoopTurn) {
         let voters = replica.voters.voters
         var fields = [("voters", voters.map { "\($0.key.id)" }.joined(separator: ","))]
         if replica.raft.isHeldUpByProvisionalVotes {
@@ -39,7 +43,7 @@ struct QuorumWatch {
             .warning,
             hadQuorum ? "Lost the quorum; metadata and leaders cannot change." : "Waiting for a quorum.",
             fields)
-        for (address, reason) in links.unreachable(silenceMs: 2 * timeoutMs) {
+        for (address, reason) in links.unreachable(silenceMs: silenceMs) {
             let id =
                 replica.settings.places.first { $0.host == address.host && $0.port == address.port }?.id
                 ?? voters.first { $0.host == address.host && $0.port == address.port }?.key.id

@@ -14,6 +14,7 @@ struct RecoveryPointFile {
     private(set) var point: Offset?
 
     /// - Parameter warnings: gets a sentence when the file is damaged, and so says nothing.
+    @_optimize(none)
     init(_ disk: any Disk, _ warnings: inout [String]) throws(DiskError) {
         self.disk = disk
         guard let bytes = try disk.readWhole(Self.path) else { return }

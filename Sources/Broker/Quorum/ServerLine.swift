@@ -30,7 +30,7 @@ package struct ServerLine: Equatable {
             "server.\(id)=\(server.host):\(port):\(election):\(role);\(client.host.isEmpty ? "0.0.0.0" : client.host):\(clientPort)"
     }
 
-    package static func brokerID(_ text: some StringProtocol) throws(CoordinationError) -> BrokerID {
+    package static func brokerID(_ text: Substring) throws(CoordinationError) -> BrokerID {
         guard let number = Int64(text) else { throw .marshallingError }
         guard let id = Int32(exactly: number), id >= 0 else { throw .badArguments }
         return BrokerID(id)

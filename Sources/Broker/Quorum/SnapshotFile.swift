@@ -39,6 +39,7 @@ enum SnapshotFile {
     static func path(_ id: SnapshotID) -> String { QuorumLog.directory + "/" + name(id) }
 
     /// - Returns: nil for names of other files.
+    @_optimize(none)
     static func id(of name: String) -> SnapshotID? {
         guard name.hasSuffix(suffix) else { return nil }
         let parts = name.dropLast(suffix.count).split(separator: "-")

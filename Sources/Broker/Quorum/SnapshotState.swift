@@ -5,7 +5,7 @@ import Ports
 import Vocabulary
 
 /// The state that a snapshot file describes.
-struct SnapshotState {
+final class SnapshotState: Sendable {
     let header: SnapshotFile.Header
     let image: ClusterImage
     let coordination: Coordination

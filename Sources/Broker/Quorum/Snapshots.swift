@@ -32,7 +32,7 @@ struct Snapshots {
     /// Open for those who get it.
     private var reading: (id: SnapshotID, file: FileID)?
     /// Which of them each replica was sent from its begin.
-    private var begun: [ReplicaKey: SnapshotID] = [:]
+    private var begun = [ReplicaKey: SnapshotID]()
 
     init(_ newest: SnapshotID, bytes: Int64, disk: any Disk, now: Instant) {
         self.newest = newest
@@ -42,6 +42,7 @@ struct Snapshots {
     }
 
     /// Its file is in its place, in that of an older one of the same end maybe.
+    @_optimize(none)
     mutating func became(_ id: SnapshotID, bytes: Int64) {
         newest = id
         newestBytes = bytes

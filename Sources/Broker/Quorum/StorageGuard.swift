@@ -34,6 +34,7 @@ struct StorageGuard {
     // MARK: - Trust
 
     /// What the local files show at the start.
+    @_optimize(none)
     mutating func initialTrust(_ restored: RaftRestored, me: ReplicaKey) throws(DiskError) -> LogTrust {
         if settings.trustsLocalLog {
             turn.log(

@@ -14,6 +14,7 @@ struct StoredMetadata {
     private(set) var term: LeaderEpoch
     private(set) var lastChange: Timestamp
 
+    @_optimize(none)
     init(_ disk: any Disk, _ config: BrokerConfig) throws {
         let names = try disk.list(QuorumLog.directory).map(\.name)
         let snapshot = try names.compactMap(SnapshotFile.id).max().map {

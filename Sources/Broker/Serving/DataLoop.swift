@@ -64,15 +64,15 @@ package final class DataLoop {
     /// Of the topology with that version.
     var verificationSeen: (version: UInt64, isOn: Bool) = (.max, true)
 
-    private var connections: [UInt64: BrokerConnection] = [:]
+    private var connections = [UInt64: BrokerConnection]()
     private var nextConnectionID: UInt64 = 0
     var shares = TurnShares()
     private var unreadAnswers = UnreadAnswers()
     private var dirty: [BrokerConnection] = []
     private var outbound: [LoopEffect] = []
-    private var advancedElsewhere: [LoopID: [Partition]] = [:]
+    private var advancedElsewhere = [LoopID: [Partition]]()
     /// Partitions that have grown in this turn, by the loops with followers that wait for that; this one too.
-    var grownLogs: [LoopID: [Partition]] = [:]
+    var grownLogs = [LoopID: [Partition]]()
     private var reports: CounterReports
 
     enum Timer {
@@ -87,6 +87,7 @@ package final class DataLoop {
         case questionAgain(AdditionQuestion)
     }
 
+    @_optimize(none)
     package init(id: LoopID, broker: Broker, now: Moment, seed: UInt64) {
         self.id = id
         self.broker = broker
@@ -212,8 +213,10 @@ package final class DataLoop {
 
     // MARK: - What handlers call
 
+    @inline(never)
     func emit(_ effect: LoopEffect) { outbound.append(effect) }
 
+    @inline(never)
     func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = []) {
         outbound.append(.log(LogLine(level, message, fields)))
     }

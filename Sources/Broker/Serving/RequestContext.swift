@@ -42,6 +42,7 @@ struct RequestContext {
 
 extension DataLoop {
     /// Answers a request now.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func reply(_ context: RequestContext, _ message: some Message) {
         let flexible = ServedAPIs.hasFlexibleResponseHeader(apiKey: context.apiKey, version: context.version)
         let size = 8 + (flexible ? 1 : 0) + message.size(version: context.version)
@@ -93,6 +94,7 @@ extension DataLoop {
     }
 
     /// Hands a request to another loop; its answer comes back as `DataMessage.reply`.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func forward(
         _ message: some Message, _ context: RequestContext, timeoutMs: Int32? = nil, to loop: LoopID = .control
     ) {

@@ -1,6 +1,12 @@
 import Partitions
 import Vocabulary
 
+/// Not nested, so that all `WaitLists` share one dictionary specialization.
+private struct Ends {
+    var first: Int32
+    var last: Int32
+}
+
 /// Who waits for which partition, on one loop: put in and taken out in constant time, told first come, first served.
 ///
 /// An idle connection's waits cost nothing but their nodes; a partition nobody waits for has no entry.
@@ -17,14 +23,9 @@ struct WaitLists<Wait> {
         var previous: Int32
     }
 
-    private struct Ends {
-        var first: Int32
-        var last: Int32
-    }
-
     private var nodes: [Node] = []
     private var free: Int32 = -1
-    private var lists: [ObjectIdentifier: Ends] = [:]
+    private var lists = [ObjectIdentifier: Ends]()
     private(set) var count = 0
 
     mutating func add(_ wait: Wait, for partition: Partition) -> Place {

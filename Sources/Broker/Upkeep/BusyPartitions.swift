@@ -14,7 +14,7 @@ struct BusyPartitions {
 
     static let retryMs: Int64 = 2
 
-    private var changes: [TopicIDPartition: Changes] = [:]
+    private var changes = [TopicIDPartition: Changes]()
     /// Removed partitions with a write in progress, and the orders for their directories.
     private var removed: [(partition: Partition, orders: [DirectoryOrder])] = []
 

@@ -19,8 +19,8 @@ struct CleanerSchedule {
     private var throttled: LogCleaning?
     /// The most urgent log is last.
     private var queue: [LogCleaning.Candidate] = []
-    private var quarantined: [TopicIDPartition: Instant] = [:]
-    private var shortages: [TopicIDPartition: (pauseMs: Int64, forgottenAt: Instant)] = [:]
+    private var quarantined = [TopicIDPartition: Instant]()
+    private var shortages = [TopicIDPartition: (pauseMs: Int64, forgottenAt: Instant)]()
     private var onceCompacted: [Partition] = []
     private var nextRun = Instant(nanoseconds: 0)
     private var hasCompactedSinceSurvey: Bool = false

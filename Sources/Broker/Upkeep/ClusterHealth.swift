@@ -12,7 +12,7 @@ extension ControlLoop {
         if isUp { broker.readiness.update(image, now: self.now.instant) }
         if health.offset != imageOffset {
             var new = ClusterHealth()
-            var inSyncMins: [UUID128: Int] = [:]
+            var inSyncMins = [UUID128: Int]()
             for (key, state) in image.partitions {
                 count(state, in: &new)
                 if state.isr.count >= state.replicas.count { continue }

@@ -23,7 +23,7 @@ extension ControlLoop {
     ) {
         // Until the broker is up, the controller may not have heard of logs that end below their high watermarks.
         for directory in directories { directory.checkpoints?.keepHighWatermarks(!broker.config.quorum.isAlone) }
-        var byDirectory: [Int: [Pending]] = [:]
+        var byDirectory = [Int: [Pending]]()
         for (index, job) in jobs.enumerated() where !job.config.writeCaching {
             guard let directory = job.directory, let log = outcomes.log(index) else { continue }
             guard log.syncedOffset < log.endOffset else { continue }

@@ -10,7 +10,7 @@ import Vocabulary
 /// Replicas that go to other log directories of this broker, one after the other.
 struct LogMoves {
     /// Where they are to go, as an index of the log directories.
-    var wanted: [TopicIDPartition: Int] = [:]
+    var wanted = [TopicIDPartition: Int]()
     var current: LogMove?
     /// It goes on then: the throttle lets it, or it is looked again whether the partition can leave.
     var resumesAt: Instant?
@@ -23,7 +23,7 @@ struct LogMoves {
 extension ControlLoop {
     /// AlterReplicaLogDirs (34). Source: KIP-113.
     func alterLogDirs(_ request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
-        var results: [ExactText: [AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult]] = [:]
+        var results = [ExactText: [AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult]]()
         for directory in request.dirs {
             let index = directories.firstIndex { $0.disk.disk.name == directory.path }
             for topic in directory.topics {
@@ -172,6 +172,7 @@ extension ControlLoop {
         begin(move)
     }
 
+    @_optimize(none)
     private func arrived(_ move: LogMove) {
         guard let log = move.log, let old = directories.index(of: move.partition.disk) else { invariantFailed("the move of \(move.partition.id) has no destination log or no source directory") }
         moves.current = nil
@@ -206,6 +207,7 @@ extension ControlLoop {
 
     /// Another `Partition` goes on with the log.
     @discardableResult
+    @_optimize(none)
     private func replace(_ move: LogMove, with log: Log, on disk: BrokerDisk, in index: Int) -> Partition {
         guard let released = move.released, var topic = running[move.partition.topicID] else {
             invariantFailed("\(move.partition.id) was not released, or no longer exists")

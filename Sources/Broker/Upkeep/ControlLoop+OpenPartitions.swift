@@ -176,7 +176,7 @@ extension ControlLoop {
 
     /// The partitions that lie here and belong to topics that there are: by name, in which directories.
     private func survivors(_ history: History) -> [TopicPartition: [Int]] {
-        var places: [TopicPartition: [Int]] = [:]
+        var places = [TopicPartition: [Int]]()
         for index in directories.indices {
             guard let directory = directories[index].directory else { continue }
             do throws(DiskError) {

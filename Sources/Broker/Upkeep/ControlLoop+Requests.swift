@@ -37,7 +37,7 @@ extension ControlLoop {
         }
         let deadline = now.instant.adding(milliseconds: Self.autoCreationMaxMs)
         submit(.autoCreateTopics(names), deadline: deadline) { [unowned self] outcome in
-            var errors: [String: ErrorCode] = [:]
+            var errors = [String: ErrorCode]()
             if case .done(.topicsCreated(let topics)) = outcome {
                 for topic in topics {
                     errors[topic.name] = topic.error.map { Self.autoCreationError($0.code) }

@@ -6,7 +6,7 @@ import Vocabulary
 extension ControlLoop {
     /// Says so when requests should be passed on to other brokers (`request.forwarding`) and there is no way to them.
     func checkRoutes() {
-        var routes = PeerRoutes(image, broker.config)
+        let routes = PeerRoutes(image, broker.config)
         let brokers = routes.unreachable()
         if brokers == unreachable { return }
         unreachable = brokers

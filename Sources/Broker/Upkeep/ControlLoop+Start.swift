@@ -39,6 +39,7 @@ extension ControlLoop {
         return loop
     }
 
+    @_optimize(none)
     private func reportDirectories(_ opened: [OpenedDirectory]) {
         for directory in opened {
             if let failure = directory.failure {
@@ -68,6 +69,7 @@ extension ControlLoop {
     // MARK: - Registration
 
     /// Asks to be let in. A broker that is the whole quorum has nobody who could take it for ready too early; others begin fenced.
+    @_optimize(none)
     private func join(seed: UInt64, isClean: Bool) {
         var chance = SeededGenerator(seed: seed)
         let new = NewBroker(

@@ -76,7 +76,7 @@ extension ControlLoop {
     private func logSoleReplicas(in directory: LogDirectory) {
         let id = directory.identity.directoryID
         guard let recorded = image.storageEpochs[id], directory.storageEpoch ?? -1 < recorded else { return }
-        let keys = image.partitions.filter { $0.value.directories == [id] }.map(\.key)
+        let keys = image.partitions.compactMap { $0.value.directories == [id] ? $0.key : nil }
         if keys.isEmpty { return }
         let topics = Set(keys.compactMap { image.topic($0.topic)?.name }).sorted()
         log(
@@ -117,6 +117,7 @@ extension ControlLoop {
         begin(StorageConfirmation(directories, epoch: image.metadataVersion >= .verifiedStorage ? brokerEpoch : nil))
     }
 
+    @_optimize(none)
     func storageConfirmed(_ work: StorageConfirmation) {
         isConfirmingStorage = false
         for case (let disk, let error?) in work.outcomes where !error.isResourceShortage { failed(disk, error) }

@@ -39,6 +39,7 @@ extension ControlLoop {
         }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func begin(_ work: any Work) { emit(.work(WorkRequest(work, for: nil, loop: .control))) }
 
     /// Work that this loop has begun is through.

@@ -33,11 +33,11 @@ package final class ControlLoop {
     var directories: LogDirectories
     var brokerEpoch: Int64 = -1
     var held = HeldReplies()
-    var running: [TopicID: RunningTopic] = [:]
+    var running = [TopicID: RunningTopic]()
     var reconciling = ReconcileQueue()
     var topicConfigs: TopicConfigs
     /// Partitions that a full disk kept from coming up: by index, where the recovery of their log begins; nil when it is still to be made.
-    var awaitingSpace: [TopicID: [Int32: RecoveryStart?]] = [:]
+    var awaitingSpace = [TopicID: [Int32: RecoveryStart?]]()
     /// A log could not be opened for lack of file descriptors; `awaitingSpace` is retried at the next tick.
     var awaitsDescriptors = false
     var descriptorWarning = RepeatedLine()
@@ -71,7 +71,7 @@ package final class ControlLoop {
     var unreachable: [BrokerID] = []
     var isStopped = false
     /// Copies whose leader has changed, for the data loops that make them.
-    var followings: [LoopID: [Partition]] = [:]
+    var followings = [LoopID: [Partition]]()
     /// This broker leads other partitions than before by which groups and transactions are coordinated.
     var haveCoordinatorsMoved = false
     /// As of that offset of the metadata.
@@ -82,6 +82,7 @@ package final class ControlLoop {
 
     private var outbound: [LoopEffect] = []
 
+    @_optimize(none)
     init(broker: Broker, directories: LogDirectories, startup: Startup, now: Moment) {
         self.broker = broker
         self.directories = directories
@@ -150,12 +151,15 @@ package final class ControlLoop {
 
     // MARK: - What the aspects call
 
+    @inline(never)
     func emit(_ effect: LoopEffect) { outbound.append(effect) }
 
+    @inline(never)
     func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = []) {
         outbound.append(.log(LogLine(level, message, fields)))
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func reply(_ ticket: ReplyTicket, _ message: some Message) {
         outbound.append(.post(.data(.reply(ticket, ticket.frame(message)), to: ticket.loop)))
     }

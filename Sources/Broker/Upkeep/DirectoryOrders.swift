@@ -96,7 +96,7 @@ struct DirectoryOrders {
     static let stallMs: Int64 = 5000
 
     private var queues: [Queue] = []
-    private var claims: [TopicPartition: Claim] = [:]
+    private var claims = [TopicPartition: Claim]()
 
     mutating func add(_ order: DirectoryOrder) {
         var claim = claims.removeValue(forKey: order.partition) ?? Claim(disk: order.disk)

@@ -35,7 +35,7 @@ final class HeldReply {
 struct HeldReplies {
     private var nextID: UInt64 = 1
     /// At the controller.
-    private var asked: [UInt64: HeldReply] = [:]
+    private var asked = [UInt64: HeldReply]()
     /// Answered, in the order of the answers.
     private var answered: [HeldReply] = []
 
@@ -60,11 +60,10 @@ struct HeldReplies {
     mutating func takeExpired(at now: Instant) -> [HeldReply] {
         if asked.isEmpty, answered.isEmpty { return [] }
         func isOver(_ reply: HeldReply) -> Bool { reply.deadline.map { $0 <= now } ?? false }
-        let late = asked.filter { isOver($0.value) }.sorted { $0.key < $1.key }
-        for (id, _) in late { asked[id] = nil }
+        let late = asked.compactMap { isOver($0.value) ? $0.key : nil }.sorted()
         let over = answered.filter(isOver)
         answered.removeAll(where: isOver)
-        return late.map(\.value) + over
+        return late.compactMap { asked.removeValue(forKey: $0) } + over
     }
 
     /// The topic runs here as the metadata say.

@@ -24,9 +24,9 @@ struct LogReporter {
     /// Watched, and not reported since their last change.
     private var changed: Set<TopicIDPartition> = []
     /// The leader epochs in which replicas refused to truncate.
-    private var refusals: [TopicIDPartition: LeaderEpoch] = [:]
+    private var refusals = [TopicIDPartition: LeaderEpoch]()
     /// Reported until the replica is in the ISR again. The recorded leader may have lost its log too.
-    private var losses: [TopicIDPartition: Loss] = [:]
+    private var losses = [TopicIDPartition: Loss]()
     private var nextRound = Instant(nanoseconds: 0)
     private var requestsInFlight: Int = 0
 

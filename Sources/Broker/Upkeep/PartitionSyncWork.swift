@@ -33,9 +33,9 @@ final class PartitionSyncWork: Work, @unchecked Sendable {
 
 /// Runs one `PartitionSyncWork` per log directory at a time, so that a hung disk occupies one thread.
 struct PartitionSyncQueue {
-    private var waiting: [Int: [PartitionSyncWork.Task]] = [:]
+    private var waiting = [Int: [PartitionSyncWork.Task]]()
     private var running: Set<Int> = []
-    private var blocked: [Int: [PartitionSyncWork.Task]] = [:]
+    private var blocked = [Int: [PartitionSyncWork.Task]]()
     /// When blocked tasks are tried again.
     private(set) var retryAt: Instant?
 

@@ -7,7 +7,7 @@ struct ReconcileQueue {
     private var queue: [TopicID] = []
     private var head = 0
     /// Nil: all partitions are to be looked at.
-    private var queued: [TopicID: Set<Int32>?] = [:]
+    private var queued = [TopicID: Set<Int32>?]()
 
     var isEmpty: Bool { head == queue.count }
     var first: TopicID? { isEmpty ? nil : queue[head] }

@@ -26,7 +26,7 @@ final class RecordDeletion: Work, @unchecked Sendable {
     /// Told when all is through, on the control loop.
     let finish: (RecordDeletion) -> Void
     private let now: Timestamp
-    private var cuts: [ObjectIdentifier: UInt64] = [:]
+    private var cuts = [ObjectIdentifier: UInt64]()
 
     init(_ targets: [Target], now: Timestamp, finish: @escaping (RecordDeletion) -> Void) {
         self.targets = targets

@@ -10,7 +10,7 @@ struct RunningTopic {
     /// By index, from 0 without gaps; nil where other brokers have the replicas, and where the log is still being made.
     var partitions: [Partition?] = []
     /// Partitions whose logs are being made or opened, and in which log directory.
-    var beingMade: [Int32: Int] = [:]
+    var beingMade = [Int32: Int]()
     /// How much of what was ordered for it in the log directories is not done yet.
     var ordersLeft = 0
     /// As the data loops see it; nil while it comes up or goes away.

@@ -6,7 +6,7 @@ import Records
 import Vocabulary
 
 /// Topic configurations in force, typed; the broker's side is resolved once for all topics.
-struct TopicConfigs {
+final class TopicConfigs: Sendable {
     private let configs: EffectiveConfigs
     private let defaults: TopicSettings
     private let producerIDExpirationMs: Int64

@@ -10,7 +10,7 @@ struct UnreadableSegments {
     private static let filesMax = 100
 
     /// By the name of the disk.
-    private var files: [String: Set<FileID>] = [:]
+    private var files = [String: Set<FileID>]()
 
     mutating func add(_ file: FileID, on disk: any Disk) {
         if files[disk.name, default: []].count < Self.filesMax { files[disk.name, default: []].insert(file) }

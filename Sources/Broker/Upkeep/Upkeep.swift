@@ -30,7 +30,7 @@ struct Upkeep {
         var isRoundUnderWay = false
     }
 
-    private var entries: [TopicIDPartition: Entry] = [:]
+    private var entries = [TopicIDPartition: Entry]()
     private var waiting: [Waiting]
     private var retention = DueList<Timestamp, TopicIDPartition>()
     private var checkpoints = DueList<Instant, TopicIDPartition>()
@@ -47,11 +47,11 @@ struct Upkeep {
     private(set) var nextTick: Instant
 
     /// Partitions with followers that lacked records when they were visited last, and how many.
-    private var lags: [TopicIDPartition: Int64] = [:]
+    private var lags = [TopicIDPartition: Int64]()
     var replicaLagMax: Int64 { lags.values.max() ?? 0 }
 
     /// Partitions in which a transaction was open when they were visited last: where it begins, and since when it was seen there.
-    private var openTransactions: [TopicIDPartition: (at: Offset, since: Instant)] = [:]
+    private var openTransactions = [TopicIDPartition: (at: Offset, since: Instant)]()
 
     /// For how long one has held back readers, of the partitions led here.
     func longestTransactionMs(now: Instant) -> Int64 {

@@ -66,7 +66,7 @@ extension DataLoop {
     /// Where every broker takes what is meant for the others, none of them is the wrong one.
     private func isMisrouted(_ request: ApiVersionsRequest, _ connection: BrokerConnection) -> Bool {
         if let clusterID = request.clusterId, clusterID != broker.clusterID { return true }
-        if currentRoutes({ $0.forwards(connection.listener) }) { return false }
+        if currentRoutes().forwards(connection.listener) { return false }
         return request.nodeId >= 0 && request.nodeId != broker.config.nodeID.value
     }
 

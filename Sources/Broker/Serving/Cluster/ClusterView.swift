@@ -6,7 +6,7 @@ import Vocabulary
 
 /// What clients of one listener are told about the cluster, made from one topology. The describing handlers
 /// are its extensions, so that data loops and the control loop answer alike.
-package struct ClusterView {
+package final class ClusterView {
     let topology: Topology
     let config: BrokerConfig
     let clusterID: String

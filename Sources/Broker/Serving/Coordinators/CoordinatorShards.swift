@@ -33,7 +33,7 @@ final class CoordinatorShard {
     private(set) var end: Offset = 0
     /// Where the last records end that are about a name, of those that may not be committed yet.
     /// Equivalent spellings share an entry on purpose: they may share state before `metadata.version` 3, and waiting longer is safe.
-    private var ends: [String: Offset] = [:]
+    private var ends = [String: Offset]()
     /// With more than that it is looked for such as are committed.
     private var endsMax = 1000
     /// Below may be records about any name.
@@ -109,15 +109,15 @@ struct CoordinatorShards {
         var part: (batch: AdditionBatch, index: Int)?
     }
 
-    private(set) var all: [CoordinatorShard.Key: CoordinatorShard] = [:]
+    private(set) var all = [CoordinatorShard.Key: CoordinatorShard]()
     /// By the number that the machine knows them by.
-    private var waiting: [UInt64: Waiting] = [:]
+    private var waiting = [UInt64: Waiting]()
     private var lastCaller: UInt64 = 0
     var loadWaits = LoadWaits()
     /// Loads that failed are not tried again at once.
-    var retriesAt: [CoordinatorShard.Key: Instant] = [:]
+    var retriesAt = [CoordinatorShard.Key: Instant]()
     /// Rate limits for the errors of failed loads.
-    var loadErrors: [CoordinatorShard.Key: RepeatedLine] = [:]
+    var loadErrors = [CoordinatorShard.Key: RepeatedLine]()
 
     /// Which partition of a coordinators' topic has a group or transactional id: Kafka's choice, by Java's hash of the name.
     static func partition(of name: String, count: Int32) -> Int32 {
@@ -153,9 +153,8 @@ struct CoordinatorShards {
 
     /// Requests that waited for a shard that is gone.
     mutating func takeWaiting(of shard: CoordinatorShard) -> [Waiting] {
-        let lost = waiting.filter { $0.value.shard == shard.key }
-        for id in lost.keys { waiting[id] = nil }
-        return lost.sorted { $0.key < $1.key }.map(\.value)
+        let lost = waiting.compactMap { $0.value.shard == shard.key ? $0.key : nil }
+        return lost.sorted().compactMap { waiting.removeValue(forKey: $0) }
     }
 
     func hold(_ held: HeldAnswer, for shards: [CoordinatorShard]) { for shard in shards { shard.held.append(held) } }
@@ -196,7 +195,7 @@ struct CoordinatorShards {
 
     /// Shards that may be read anew now.
     mutating func takeRetries(at now: Instant) -> [CoordinatorShard.Key] {
-        let due = retriesAt.filter { $0.value <= now }.keys.sorted()
+        let due = retriesAt.compactMap { $0.value <= now ? $0.key : nil }.sorted()
         for key in due { retriesAt[key] = nil }
         return due
     }

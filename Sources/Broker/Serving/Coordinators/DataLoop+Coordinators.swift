@@ -15,12 +15,14 @@ import Wire
 extension DataLoop {
     private static let clientIDLengthMax = 255
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func handleCoordinated(_ message: some Message, _ context: RequestContext) {
         // It is kept with each member, and begins its id.
         let clientID = String((context.clientID ?? "").unicodeScalars.prefix(Self.clientIDLengthMax))
         coordinateSoon(CoordinatorRequest(message: message, ticket: context.ticket(on: id), clientID: clientID, host: "/\(context.connection.peer)"))
     }
 
+    @inline(never)
     func coordinateSoon(_ request: CoordinatorRequest) {
         if id == .coordinators, !request.ticket.isOwn { coordinate(request) } else { emit(.post(.data(.coordinate(request), to: .coordinators))) }
     }
@@ -29,8 +31,10 @@ extension DataLoop {
         if !coordinateTransactions(request) { coordinateGroups(request) }
     }
 
+    @inline(never)
     func refuse(_ request: CoordinatorRequest, _ error: ErrorCode) { answerNow(request, refusal(of: request, error)) }
 
+    @inline(never)
     private func refusal(of request: CoordinatorRequest, _ error: ErrorCode) -> any Message {
         let version = request.ticket.apiVersion
         return TransactionErrors.answer(to: request.message, error, version: version) ?? GroupErrors.answer(to: request.message, error, version: version)
@@ -195,11 +199,12 @@ extension DataLoop {
     typealias Rest = (shard: CoordinatorShard, name: String?)
 
     /// Answers once everything is committed that the answer rests on.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func hold(_ request: CoordinatorRequest, _ answer: any Message, _ rests: [Rest]) {
         // What it rests on could not be written.
         guard rests.allSatisfy({ shards.isCurrent($0.shard) }) else { return refuse(request, .coordinatorNotAvailable) }
         // A request may name several groups of one shard.
-        var required: [ObjectIdentifier: Offset] = [:]
+        var required = [ObjectIdentifier: Offset]()
         var open: [CoordinatorShard] = []
         for (shard, name) in rests {
             let end = shard.end(of: name)
@@ -214,6 +219,7 @@ extension DataLoop {
     }
 
     /// Sees to it that this loop is told when more of the shard's partition is committed.
+    @inline(never)
     func awaitCommit(of shard: CoordinatorShard, upTo end: Offset) {
         // It may have moved just now, or be led elsewhere.
         guard let highWatermark = shard.partition.await(by: id) else { return coordinatorLost(shard.partition) }
@@ -222,6 +228,7 @@ extension DataLoop {
 
     private static let commitMs: Int64 = 5000
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func answerNow(_ request: CoordinatorRequest, _ answer: any Message) {
         let ticket = request.ticket
         if ticket.isOwn { return emit(.post(.data(.answered(ticket, answer), to: ticket.loop))) }

@@ -14,7 +14,7 @@ struct LoadWaits {
         var end: Instant { LoadWaits.end(of: request) }
     }
 
-    private var waiters: [CoordinatorShard.Key: [Waiter]] = [:]
+    private var waiters = [CoordinatorShard.Key: [Waiter]]()
     private var bytes = 0
     /// When the first of them has waited long enough, or earlier.
     private(set) var due: Instant?

@@ -11,7 +11,7 @@ struct DelayedListOffsets {
         let context: RequestContext
         var timer: TimerWheel<DataLoop.Timer>.Handle = .none
         /// By partition.
-        fileprivate var places: [ObjectIdentifier: WaitLists<Wait>.Place] = [:]
+        fileprivate var places = [ObjectIdentifier: WaitLists<Wait>.Place]()
 
         fileprivate init(_ request: ListOffsetsRequest, _ context: RequestContext) {
             self.request = request
@@ -26,7 +26,7 @@ struct DelayedListOffsets {
 
     /// Each partition's list is in offset order.
     private var waits = WaitLists<Wait>()
-    private var byConnection: [UInt64: Entry] = [:]
+    private var byConnection = [UInt64: Entry]()
 
     var isEmpty: Bool { waits.count == 0 }
 

@@ -38,7 +38,7 @@ final class FetchWait {
     /// A follower is to be told of high watermarks soon.
     var hasNews = false
     /// What came of that, by slot; taken by the next look.
-    var lookedUp: [Int: (wanted: FetchLookUp, outcome: Result<LogSlice?, LogError>)] = [:]
+    var lookedUp = [Int: (wanted: FetchLookUp, outcome: Result<LogSlice?, LogError>)]()
 
     init(
         _ context: RequestContext, _ request: FetchRequestFrame, _ set: FetchSet, sessionID: Int32, isIncremental: Bool,

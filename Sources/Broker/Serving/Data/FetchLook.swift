@@ -92,7 +92,7 @@ extension DataLoop {
 
     /// An answer in full has every partition, in the order in which they were asked for.
     func allParts(_ wait: FetchWait, _ found: FetchFound) -> [FetchFound.Part] {
-        var known: [Int: Int] = [:]
+        var known = [Int: Int]()
         if found.parts.count < wait.set.count {
             known.reserveCapacity(found.parts.count)
         }

@@ -25,7 +25,7 @@ final class FetchSession {
 
 /// A loop's share of `max.incremental.fetch.session.cache.slots`.
 struct FetchSessionCache {
-    private var sessions: [Int32: FetchSession] = [:]
+    private var sessions = [Int32: FetchSession]()
     private let slots: Int
     /// Of all sessions, as each was when it was looked at last.
     private var partitionCount = 0

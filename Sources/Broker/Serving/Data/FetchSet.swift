@@ -46,7 +46,7 @@ final class FetchSet {
 
     /// By slot; those that were forgotten are nil.
     private(set) var entries: [Entry?] = []
-    private var slots: [Key: Int] = [:]
+    private var slots = [Key: Int]()
     private var free: [Int] = []
     /// To be looked at, in this order; slots that were forgotten since are skipped.
     private(set) var queue: [Int] = []

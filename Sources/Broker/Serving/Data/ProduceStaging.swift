@@ -26,7 +26,7 @@ struct ProduceStaging {
     var pendings: [PendingProduce] = []
     var groups: [Group] = []
     var rebuilt: [UnsafeMutableRawBufferPointer] = []
-    private var groupOf: [ObjectIdentifier: Int] = [:]
+    private var groupOf = [ObjectIdentifier: Int]()
     private var savedHeaders: [(batch: UnsafeMutableRawBufferPointer, header: BatchHeader)] = []
 
     /// The last request has a batch that is too long to look at on a loop.

@@ -15,7 +15,7 @@ final class ProduceWork: Work, @unchecked Sendable {
     private let now: Timestamp
     private var batches: [(result: Int, range: Range<Int>, rules: ProduceRules)] = []
     private var next = 0
-    private var verdicts: [Int: ProduceVerdict] = [:]
+    private var verdicts = [Int: ProduceVerdict]()
     private var rebuiltBytes = 0
 
     /// What the batches of one request may take that are packed anew: small ones can unpack to a thousand times their size.

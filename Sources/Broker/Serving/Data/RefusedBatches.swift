@@ -51,8 +51,8 @@ struct RefusedBatches {
     }
 
     /// Two generations: anybody can invent producers.
-    private var recent: [Place: Last] = [:]
-    private var older: [Place: Last] = [:]
+    private var recent = [Place: Last]()
+    private var older = [Place: Last]()
     private static let countMax = 10_000
     /// What is under way arrives sooner.
     private static let millisecondsMax: Int64 = 10_000

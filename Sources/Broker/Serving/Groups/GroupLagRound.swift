@@ -81,7 +81,7 @@ extension DataLoop {
         let before = Dictionary(broker.metrics.groupLags.map { (LagKey($0), $0) }) { first, _ in first }
         var lags: [GroupLag] = []
         var local: [GroupLagRound.Local] = []
-        var remote: [BrokerID: [Int]] = [:]
+        var remote = [BrokerID: [Int]]()
         for shard in shards.sorted(.groups) {
             for (group, topic, partition, offset) in shard.groups?.committed(atMost: Self.lagsMax - lags.count) ?? [] {
                 guard let known = topology.image.topic(named: topic), let leader = topology.image.partition(known.id, partition)?.leader else { continue }

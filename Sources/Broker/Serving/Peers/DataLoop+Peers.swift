@@ -98,7 +98,7 @@ extension DataLoop {
                 case .touched(let connection): markDirty(connection)
                 case .failed(let question, let failure): fail(question, failure)
                 case .dial(let token, let broker):
-                    if let address = currentRoutes({ $0.address(of: broker) }) {
+                    if let address = currentRoutes().address(of: broker) {
                         emit(.dial(Dial(token: token, host: address.host, port: address.port)))
                     } else {
                         peers.dialFailed(token, PeerRoutes.advice("broker \(broker)"), now: now.instant)
@@ -121,23 +121,25 @@ extension DataLoop {
     /// Who is asked in the client's place for a partition that this broker does not lead.
     func route(to topic: TopicID, _ index: Int32, for connection: BrokerConnection) -> Route {
         if connection.client.isFromPeer { return .none }
-        guard currentRoutes({ $0.forwards(connection.listener) }),
+        guard currentRoutes().forwards(connection.listener),
             let state = topology.image.partition(topic, index), state.leader != broker.config.nodeID,
             let leader = topology.image.brokers[state.leader], !leader.isFenced
         else { return .none }
-        return currentRoutes { $0.address(of: leader.id) } == nil ? .missing(leader.id) : .to(leader.id)
+        return currentRoutes().address(of: leader.id) == nil ? .missing(leader.id) : .to(leader.id)
     }
 
-    func currentRoutes<R>(_ body: (inout PeerRoutes) -> R) -> R {
+    @inline(never)
+    func currentRoutes() -> PeerRoutes {
         if routes.version != topology.version {
             routes = (topology.version, PeerRoutes(topology.image, broker.config))
         }
-        return body(&routes.routes)
+        return routes.routes
     }
 
     /// Asks a leader in a client's place. One of a client's requests waits for no other client's.
     ///
     /// - Parameter waitMs: how long the leader may take by the request itself.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func ask(
         _ leader: BrokerID, _ question: ForwardedRequest, _ call: any ClientCall, for connection: BrokerConnection,
         waitMs: Int32
@@ -182,6 +184,7 @@ extension DataLoop {
         }
     }
 
+    @inline(never)
     private func fail(_ question: ForwardedRequest, _ failure: PeerClient<ForwardedRequest>.Failure) {
         switch question {
         case .endOfWait: return

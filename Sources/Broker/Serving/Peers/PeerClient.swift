@@ -64,7 +64,7 @@ struct PeerClient<Question> {
         /// The end of a pause, or of the time that the other side has for its greeting.
         var timer: TimerWheel<Due>.Handle = .none
         var link: Link?
-        var asked: [Int: Asked] = [:]
+        var asked = [Int: Asked]()
         /// Not sent yet, in their order.
         var queue: [(number: Int, call: any ClientCall)] = []
 
@@ -80,10 +80,10 @@ struct PeerClient<Question> {
     static var softwareName: String { "needletail-broker" }
 
     private let clientID: String
-    private var lanes: [PeerLane: Lane] = [:]
-    private var dials: [UInt64: PeerLane] = [:]
-    private var owners: [UInt64: PeerLane] = [:]  // By connection.
-    private var troubles: [BrokerID: (failures: Int, until: Instant)] = [:]
+    private var lanes = [PeerLane: Lane]()
+    private var dials = [UInt64: PeerLane]()
+    private var owners = [UInt64: PeerLane]()  // By connection.
+    private var troubles = [BrokerID: (failures: Int, until: Instant)]()
     private var timers: TimerWheel<Due>
     private var effects: [Effect] = []
     private var lastToken: UInt64 = 0
@@ -112,6 +112,7 @@ struct PeerClient<Question> {
     // MARK: - Asking
 
     /// Sends a request, as soon as there is a connection. What is asked on one lane arrives in its order.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     mutating func ask(
         _ question: Question, _ call: any ClientCall, on name: PeerLane, by deadline: Instant, now: Instant
     ) {
@@ -126,6 +127,7 @@ struct PeerClient<Question> {
         if case .idle = lane.state { connect(lane, now: now) }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private mutating func send(_ call: any ClientCall, _ number: Int, on lane: Lane) {
         do throws(ClientError) {
             let frame = try lane.link!.encode(call, token: number, deadline: .distantFuture)
@@ -173,6 +175,7 @@ struct PeerClient<Question> {
 
     // MARK: - Connections
 
+    @inline(never)
     private mutating func connect(_ lane: Lane, now: Instant) {
         if let trouble = troubles[lane.name.broker], trouble.until > now {
             lane.state = .pausing
@@ -205,6 +208,7 @@ struct PeerClient<Question> {
         return true
     }
 
+    @inline(never)
     mutating func dialFailed(_ token: UInt64, _ why: String, now: Instant) {
         guard let lane = takeDialing(token) else { return }
         lane.state = .idle
@@ -223,6 +227,7 @@ struct PeerClient<Question> {
         giveUp(lane, "the connection was closed", now: now)
     }
 
+    @inline(never)
     private mutating func giveUp(_ lane: Lane, _ why: String, now: Instant) {
         leave(lane)
         failAll(lane, why, now: now)
@@ -235,6 +240,7 @@ struct PeerClient<Question> {
         for asked in lane.asked.values { timers.cancel(asked.deadline) }
     }
 
+    @inline(never)
     private mutating func leave(_ lane: Lane) {
         if case .connected(let connection) = lane.state {
             owners[connection.id] = nil
@@ -247,6 +253,7 @@ struct PeerClient<Question> {
         lane.state = .idle
     }
 
+    @inline(never)
     private mutating func failAll(_ lane: Lane, _ why: String, now: Instant) {
         lanes[lane.name] = nil
         lane.queue = []
@@ -260,6 +267,7 @@ struct PeerClient<Question> {
         }
     }
 
+    @inline(never)
     private mutating func fail(_ number: Int, of lane: Lane, _ failure: Failure) {
         let asked = lane.asked.removeValue(forKey: number)!
         timers.cancel(asked.deadline)

@@ -4,11 +4,11 @@ package import Metadata
 package import Vocabulary
 
 /// How brokers reach each other, and which listeners' clients need that. Made of one image of the cluster.
-package struct PeerRoutes {
+package final class PeerRoutes {
     private let image: ClusterImage
     private let config: BrokerConfig
-    private var addresses: [BrokerID: PeerAddress?] = [:]
-    private var forwards: [String: Bool] = [:]
+    private var addresses = [BrokerID: PeerAddress?]()
+    private var forwards = [String: Bool]()
 
     package init(_ image: ClusterImage, _ config: BrokerConfig) {
         self.image = image
@@ -17,7 +17,7 @@ package struct PeerRoutes {
 
     /// Where another broker is reached: on `inter.broker.listener.name`, or else on its first listener with an address that no other
     /// broker has. Nil: there is none, and what is sent to any address of its own may arrive anywhere.
-    mutating func address(of id: BrokerID) -> PeerAddress? {
+    func address(of id: BrokerID) -> PeerAddress? {
         if let known = addresses[id] { return known }
         let endpoint = image.brokers[id]?.endpoints.first { endpoint in
             (config.interBrokerListener ?? endpoint.name) == endpoint.name && !isShared(endpoint, of: id)
@@ -35,7 +35,7 @@ package struct PeerRoutes {
     }
 
     /// Whether requests that come by a listener are passed on to the leader.
-    mutating func forwards(_ listener: String) -> Bool {
+    func forwards(_ listener: String) -> Bool {
         switch config.requestForwarding {
         case .always: return true
         case .never: return false
@@ -52,7 +52,7 @@ package struct PeerRoutes {
     }
 
     /// The brokers that requests would have to be passed on to, and cannot.
-    package mutating func unreachable() -> [BrokerID] {
+    package func unreachable() -> [BrokerID] {
         var needsRoutes = false
         for endpoint in config.endpoints where forwards(endpoint.listener) { needsRoutes = true }
         guard needsRoutes else { return [] }

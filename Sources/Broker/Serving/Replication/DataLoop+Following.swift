@@ -15,8 +15,8 @@ struct Followings {
         let leader: BrokerID
         let catchesUp: Bool
     }
-    fileprivate var sessions: [Lane: LeaderSession] = [:]
-    fileprivate var lanes: [TopicIDPartition: Lane] = [:]
+    fileprivate var sessions = [Lane: LeaderSession]()
+    fileprivate var lanes = [TopicIDPartition: Lane]()
     fileprivate var stirred: [LeaderSession] = []
     fileprivate var stalls = ReplicationStalls()
 

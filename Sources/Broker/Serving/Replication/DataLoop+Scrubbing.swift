@@ -15,6 +15,7 @@ extension DataLoop {
         if scrub.phase == .damaged { findReplacement(scrub) } else { emit(.post(.control(.worked(scrub)))) }
     }
 
+    @_optimize(none)
     private func findReplacement(_ scrub: LogScrub) {
         guard let partition = scrub.partition, let damage = scrub.damage else { invariantFailed("repair started without a corrupt batch") }
         let fields = [("topic", partition.id.topic), ("partition", String(partition.id.partition)), ("offset", String(damage.offset.value))]

@@ -32,7 +32,7 @@ final class LeaderSession {
     let leader: BrokerID
     /// Its copies are behind, and nobody waits for them.
     let catchesUp: Bool
-    private(set) var copies: [TopicIDPartition: Copy] = [:]
+    private(set) var copies = [TopicIDPartition: Copy]()
     private var named: [TopicIDPartition] = []
     private var forgotten: [TopicIDPartition] = []
     private var id: Int32 = 0

@@ -20,7 +20,7 @@ struct ReplicationStalls {
     private static let repeatMs: Int64 = 60_000
     private static let warningsPerInterval: Int = 20
 
-    private var stalls: [Subject: Stall] = [:]
+    private var stalls = [Subject: Stall]()
     private var intervalEnd = Instant(nanoseconds: 0)
     private var warnings: Int = 0
 

@@ -25,7 +25,7 @@ struct AllTopicsAnswers {
     }
 
     private var topologyVersion: UInt64 = 0
-    private var frames: [Form: [UInt8]] = [:]
+    private var frames = [Form: [UInt8]]()
     private(set) var byteCount = 0
     private var names: (version: UInt64, sorted: [String])?
 

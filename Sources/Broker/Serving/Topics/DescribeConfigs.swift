@@ -8,7 +8,7 @@ import Vocabulary
 /// KIP-524, KIP-569.
 extension ClusterView {
     func describeConfigs(_ request: DescribeConfigsRequest) -> DescribeConfigsResponse {
-        var description = ConfigDescription(self, request)
+        let description = ConfigDescription(self, request)
         var response = DescribeConfigsResponse()
         response.results = DescribedResource.all(in: request).map { description.describe($0) }
         return response
@@ -28,7 +28,7 @@ private struct DescribedResource {
             let type: Int8
             let name: ExactText
         }
-        var places: [Key: Int] = [:]
+        var places = [Key: Int]()
         var resources: [DescribedResource] = []
         for asked in request.resources {
             let keys = asked.configurationKeys.flatMap { $0.isEmpty ? nil : $0 }
@@ -45,13 +45,13 @@ private struct DescribedResource {
 }
 
 /// Makes the descriptions that one request asks for.
-private struct ConfigDescription {
+private final class ConfigDescription {
     typealias Described = DescribeConfigsResponse.DescribeConfigsResourceResult
 
     private let view: ClusterView
     private let configs: EffectiveConfigs
     private let request: DescribeConfigsRequest
-    private var common: [ConfigResource.Kind: [Described]] = [:]
+    private var common = [ConfigResource.Kind: [Described]]()
     private lazy var topics = TopicConfigAnswers(configs) { [request] in Self.described($0, $0.value, request) }
 
     init(_ view: ClusterView, _ request: DescribeConfigsRequest) {
@@ -60,7 +60,7 @@ private struct ConfigDescription {
         self.request = request
     }
 
-    mutating func describe(_ resource: DescribedResource) -> DescribeConfigsResponse.DescribeConfigsResult {
+    func describe(_ resource: DescribedResource) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult()
         result.resourceType = resource.type
         result.resourceName = resource.name
@@ -75,7 +75,7 @@ private struct ConfigDescription {
         return result
     }
 
-    private mutating func describe(_ type: Int8, _ name: String) throws(MetadataError) -> [Described] {
+    private func describe(_ type: Int8, _ name: String) throws(MetadataError) -> [Described] {
         switch ConfigResource.Kind(rawValue: type) {
         case .topic:
             if let problem = TopicName.problem(name) { throw MetadataError(.invalidTopicException, problem) }
@@ -104,7 +104,7 @@ private struct ConfigDescription {
     }
 
     /// Any name has a configuration, and most have nothing of their own: those are described once.
-    private mutating func own(_ kind: ConfigResource.Kind, _ name: String, _ resolved: (EffectiveConfigs) -> [ResolvedConfig]) -> [Described] {
+    private func own(_ kind: ConfigResource.Kind, _ name: String, _ resolved: (EffectiveConfigs) -> [ResolvedConfig]) -> [Described] {
         let isCommon = view.image.config(ConfigResource(kind, name)).isEmpty
         if isCommon, let known = common[kind] { return known }
         let found = resolved(configs).map { Self.described($0, $0.value, request) }

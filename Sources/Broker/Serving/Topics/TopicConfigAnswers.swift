@@ -18,10 +18,17 @@ package struct TopicConfigAnswers<Answer> {
 
     /// All configurations of a topic with these values of its own, by name.
     package func callAsFunction(_ own: TreeDictionary<String, String>) -> [Answer] {
-        if own.isEmpty { return plain }
+        own.isEmpty ? plain : overridden { own[$0] }
+    }
+
+    package func callAsFunction(_ own: [String: String]) -> [Answer] {
+        own.isEmpty ? plain : overridden { own[$0] }
+    }
+
+    private func overridden(by own: (String) -> String?) -> [Answer] {
         var answers = plain
         for (index, config) in common.enumerated() {
-            if let value = own[config.name] {
+            if let value = own(config.name) {
                 answers[index] = answer(config.overridden(by: value, from: .topic))
             }
         }

@@ -11,7 +11,7 @@ import Wire
 
 /// What is to be asked of other brokers, in batches: while one request is under way, all that comes up goes with the next.
 struct PeerBatches<Item> {
-    private var queues: [BrokerID: [Item]] = [:]
+    private var queues = [BrokerID: [Item]]()
     private var busy: Set<BrokerID> = []
 
     mutating func add(_ item: Item, for broker: BrokerID) { queues[broker, default: []].append(item) }
@@ -66,7 +66,7 @@ extension DataLoop {
 
     struct OwnQuestions {
         var additions = PeerBatches<AdditionQuestion>()
-        fileprivate var here: [UInt64: OwnQuestion] = [:]
+        fileprivate var here = [UInt64: OwnQuestion]()
         fileprivate var lastNumber: UInt64 = 0
     }
 
@@ -140,7 +140,7 @@ extension DataLoop {
     private static let passing: Set<ErrorCode> = [.concurrentTransactions, .coordinatorLoadInProgress, .notCoordinator]
 
     private func told(_ question: AdditionQuestion, _ result: AddPartitionsToTxnResponse.AddPartitionsToTxnResult?) {
-        var codes: [TopicPartition: ErrorCode] = [:]
+        var codes = [TopicPartition: ErrorCode]()
         for topic in result?.topicResults ?? [] {
             for part in topic.resultsByPartition {
                 codes[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = ErrorCode(rawValue: part.partitionErrorCode) ?? .unknownServerError

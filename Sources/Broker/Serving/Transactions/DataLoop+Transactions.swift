@@ -94,7 +94,7 @@ extension DataLoop {
         }
         if message.transactions.isEmpty { return answerNow(request, AddPartitionsToTxnResponse()) }
         let batch = AdditionBatch(count: message.transactions.count)
-        var touched: [CoordinatorShard.Key: CoordinatorShard] = [:]
+        var touched = [CoordinatorShard.Key: CoordinatorShard]()
         for (index, asked) in message.transactions.enumerated() {
             var addition = Addition(asked, version: version)
             // Nor are others to wait that another broker asks about.

@@ -9,7 +9,7 @@ import Vocabulary
 
 /// Producers whose transactions cover a partition of offsets, until its marker comes there.
 struct OffsetProducers {
-    private var known: [Int64: (epoch: Int16, isCovered: Bool)] = [:]
+    private var known = [Int64: (epoch: Int16, isCovered: Bool)]()
 
     func isCovered(_ producer: CoordinatorRecord.Producer) -> Bool { known[producer.id].map { $0.isCovered && $0.epoch == producer.epoch } ?? false }
 

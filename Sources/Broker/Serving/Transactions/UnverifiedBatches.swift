@@ -48,7 +48,7 @@ struct UnverifiedBatches {
         }
     }
 
-    private var runs: [Key: Run] = [:]
+    private var runs = [Key: Run]()
     private var unasked: [Run] = []
 
     var hasUnasked: Bool { !unasked.isEmpty }
@@ -100,7 +100,7 @@ extension DataLoop {
             let adds: Bool
         }
         var order: [Asked] = []
-        var runs: [Asked: [UnverifiedBatches.Run]] = [:]
+        var runs = [Asked: [UnverifiedBatches.Run]]()
         for run in unverified.takeUnasked() {
             let asked = Asked(id: run.transactionalID.exact, producer: run.producer, adds: run.adds)
             if runs[asked] == nil { order.append(asked) }

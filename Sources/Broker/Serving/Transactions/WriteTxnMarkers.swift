@@ -57,7 +57,7 @@ extension DataLoop {
         let epochMax = coordinatorEpochMax
         // All that one partition gets is written at once.
         var order: [Partition] = []
-        var wanted: [ObjectIdentifier: [Marker]] = [:]
+        var wanted = [ObjectIdentifier: [Marker]]()
         var count = 0
         for (markerIndex, asked) in message.markers.enumerated() {
             var marker = WriteTxnMarkersResponse.WritableTxnMarkerResult()

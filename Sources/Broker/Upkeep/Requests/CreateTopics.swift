@@ -1,4 +1,3 @@
-import HashTreeCollections
 import Loops
 import Messages
 import Metadata
@@ -45,7 +44,7 @@ extension ControlLoop {
             result.numPartitions = topic.partitionCount
             result.replicationFactor = topic.replicationFactor
             if tellsConfigs {
-                var own: TreeDictionary<String, String> = [:]
+                var own = [String: String]()
                 for (name, value) in InternalTopic(named: topic.name)?.pinnedConfigs ?? [] { own[name] = value }
                 for config in asked[topic.name]?.configs ?? [] { own[config.name] = config.value }
                 result.configs = configs(own)
