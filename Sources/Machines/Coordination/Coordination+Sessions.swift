@@ -75,7 +75,8 @@ extension Coordination {
 
     /// The session's ephemeral nodes as they will be, sorted.
     private func ephemerals(of session: Int64) -> [ZnodePath] {
-        var keys = Set((tree.ephemerals[session] ?? []).filter { overlay.nodes[$0] == nil })
+        var keys: Set<ExactText> = []
+        for key in tree.ephemerals[session] ?? [] where overlay.nodes[key] == nil { keys.insert(key) }
         for (key, node) in overlay.nodes where node.head?.owner.session == session { keys.insert(key) }
         return keys.sorted().map { key in
             guard let path = ZnodePath(key.text) else { invariantFailed("invalid znode path \(key)") }

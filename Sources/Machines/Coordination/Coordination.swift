@@ -34,7 +34,7 @@ package struct Coordination: Sendable {
     private var lists = ACLCache()
 
     package init(config: CoordinationConfig = CoordinationConfig()) {
-        self.init(tree: ZnodeTree(), sessions: [:], lastZxid: 0, config: config)
+        self.init(tree: ZnodeTree(), sessions: TreeDictionary(), lastZxid: 0, config: config)
     }
 
     init(
@@ -106,9 +106,10 @@ package struct Coordination: Sendable {
             invariant(sessions[session.id] == nil, "session \(session.id) is created twice")
             sessions[session.id] = session
         case .sessionMoved(let id, let broker, let timeoutMs):
-            invariant(sessions[id] != nil, "cannot move the unknown session \(id)")
-            sessions[id]?.broker = broker
-            sessions[id]?.timeoutMs = timeoutMs
+            guard var session = sessions[id] else { invariantFailed("cannot move the unknown session \(id)") }
+            session.broker = broker
+            session.timeoutMs = timeoutMs
+            sessions[id] = session
         case .sessionClosed(let id):
             invariant(sessions[id] != nil, "cannot close the unknown session \(id)")
             sessions[id] = nil

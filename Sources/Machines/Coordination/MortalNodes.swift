@@ -19,15 +19,21 @@ extension Znode {
 }
 
 /// The nodes that go by themselves, by when: so that finding those which are due does not walk the tree.
-struct MortalNodes: Hashable, Sendable {
+struct MortalNodes: Equatable, Sendable {
     private(set) var emptyContainers: TreeSet<ExactText> = []
     /// Sorted by time; none is empty.
     private var slots: [Slot] = []
 
     /// Nodes that expire within the same four seconds.
-    private struct Slot: Hashable, Sendable {
+    private struct Slot: Sendable {
         let number: Int64
         var paths: TreeSet<ExactText>
+    }
+
+    @_optimize(none)
+    static func == (a: Self, b: Self) -> Bool {
+        a.emptyContainers == b.emptyContainers
+            && a.slots.elementsEqual(b.slots) { $0.number == $1.number && $0.paths == $1.paths }
     }
 
     mutating func replace(_ before: Mortality?, by after: Mortality?, _ path: ZnodePath) {

@@ -7,7 +7,7 @@ package struct SnapshotReader: Sendable {
     private var rest: [UInt8] = []
     private var lastZxid: Int64?
     private var lists: [ACL] = []
-    private var sessions: TreeDictionary<Int64, Session> = [:]
+    private var sessions = TreeDictionary<Int64, Session>()
     /// The node read last, its parent, and so on to the root, which is first: each not in its parent yet.
     private var open: [(name: ExactText, node: Znode)] = []
     private var nodeCount: UInt64 = 0

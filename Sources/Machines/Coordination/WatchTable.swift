@@ -8,7 +8,7 @@ package struct WatchTable: Sendable {
     /// Whom to tell: a session's id.
     package typealias Watcher = Int64
 
-    private var watches: TreeDictionary<ExactText, PathWatches> = [:]
+    private var watches = TreeDictionary<ExactText, PathWatches>()
     private var paths: [Watcher: TreeSet<ExactText>] = [:]
     /// Watches; of those, recursive ones: while there are none, no ancestor is looked at.
     package private(set) var count = 0
@@ -20,9 +20,9 @@ package struct WatchTable: Sendable {
 
     package mutating func add(_ kind: WatchKind, _ path: String, for watcher: Watcher) {
         let key = ExactText(path)
-        let before = watches[key, default: PathWatches()][watcher]
+        let before = watches[key]?[watcher] ?? []
         guard !before.contains(kind.mode) else { return }
-        watches[key, default: PathWatches()][watcher] = before.union(kind.mode)
+        watches[key].modify(default: PathWatches()) { $0[watcher] = before.union(kind.mode) }
         if before.isEmpty { paths[watcher, default: []].insert(key) }
         count += 1
         if kind == .persistentRecursive { recursiveCount += 1 }
@@ -52,7 +52,7 @@ package struct WatchTable: Sendable {
         count -= removed.count
         if removed.contains(.recursive) { recursiveCount -= 1 }
         watches[key]?[watcher] = before.subtracting(removed)
-        if watches[key]?.isEmpty == true { watches[key] = nil }
+        if watches[key]?.isEmpty == true { watches.removeValue(forKey: key) }
         if before == removed {
             paths[watcher]?.remove(key)
             if paths[watcher]?.isEmpty == true { paths[watcher] = nil }
@@ -167,7 +167,7 @@ struct PathWatches: Sendable {
     }
 
     func watchers(in asked: WatchModes) -> [WatchTable.Watcher] {
-        var found = (others ?? [:]).filter { !$0.value.isDisjoint(with: asked) }.map(\.key)
+        var found = others?.compactMap { $0.value.isDisjoint(with: asked) ? nil : $0.key } ?? []
         if !modes.isDisjoint(with: asked) { found.append(first) }
         return found.sorted()
     }

@@ -60,18 +60,24 @@ struct ZnodeHead: Hashable, Sendable {
 }
 
 /// A node of the tree with all below it.
-struct Znode: Hashable, Sendable {
+struct Znode: Equatable, Sendable {
     var head: ZnodeHead
     /// Nil is not empty: clients that gave none get none.
     var data: [UInt8]?
     /// How many nodes are below it, and the bytes of their data.
     private(set) var nodesBelow: Int32 = 0
     private(set) var bytesBelow: Int64 = 0
-    private(set) var children: TreeDictionary<ExactText, ZnodeBox> = [:]
+    private(set) var children = TreeDictionary<ExactText, ZnodeBox>()
 
     init(_ head: ZnodeHead, data: [UInt8]?) {
         self.head = head
         self.data = data
+    }
+
+    @_optimize(none)
+    static func == (a: Self, b: Self) -> Bool {
+        a.head == b.head && a.data == b.data && a.nodesBelow == b.nodesBelow && a.bytesBelow == b.bytesBelow
+            && a.children == b.children
     }
 
     var dataLength: Int { data?.count ?? 0 }
@@ -118,13 +124,12 @@ struct Znode: Hashable, Sendable {
 /// references this way, and are cheap to copy themselves.
 ///
 /// Unchecked: what several threads may see is not changed, since only who holds it alone does.
-final class ZnodeBox: Hashable, @unchecked Sendable {
+final class ZnodeBox: Equatable, @unchecked Sendable {
     private(set) var node: Znode
 
     init(_ node: Znode) { self.node = node }
 
     static func == (a: ZnodeBox, b: ZnodeBox) -> Bool { a === b || a.node == b.node }
-    func hash(into hasher: inout Hasher) { node.hash(into: &hasher) }
 
     /// As `Znode.update`, of the node in the box or a copy of it.
     static func update(

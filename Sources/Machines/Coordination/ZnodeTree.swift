@@ -4,10 +4,10 @@ import Vocabulary
 /// All znodes. A copy is free and stays as it is, so a snapshot can be written from one while this one changes.
 ///
 /// Changes here are decided ones: that they cannot be made is our mistake, and stops the process.
-package struct ZnodeTree: Hashable, Sendable {
+package struct ZnodeTree: Equatable, Sendable {
     private(set) var root: ZnodeBox
     /// The ephemeral nodes of each session that has any.
-    private(set) var ephemerals: TreeDictionary<Int64, TreeSet<ExactText>> = [:]
+    private(set) var ephemerals = TreeDictionary<Int64, TreeSet<ExactText>>()
     private(set) var mortals = MortalNodes()
 
     /// What a new ZooKeeper holds: `/`, `/zookeeper`, `/zookeeper/quota`, `/zookeeper/config`.
@@ -28,6 +28,11 @@ package struct ZnodeTree: Hashable, Sendable {
         self.root = ZnodeBox(root)
         var names: [ExactText] = []
         note(root, &names)
+    }
+
+    @_optimize(none)
+    package static func == (a: Self, b: Self) -> Bool {
+        a.root == b.root && a.ephemerals == b.ephemerals && a.mortals == b.mortals
     }
 
     /// The root too.
@@ -76,7 +81,7 @@ package struct ZnodeTree: Hashable, Sendable {
             parent.head.childCreated(zxid: zxid)
             return node.usage
         }
-        if let session = node.head.owner.session { ephemerals[session, default: []].insert(path.key) }
+        if let session = node.head.owner.session { addEphemeral(path.key, of: session) }
         mortals.replace(nil, by: node.mortality, path)
         return acl
     }
@@ -143,17 +148,21 @@ package struct ZnodeTree: Hashable, Sendable {
         return acl
     }
 
+    private mutating func addEphemeral(_ key: ExactText, of session: Int64) {
+        ephemerals[session].modify(default: TreeSet()) { $0.insert(key) }
+    }
+
     private mutating func forgetEphemeral(_ key: ExactText, of session: Int64) {
         let removed = ephemerals[session]?.remove(key)
         invariant(removed != nil, "\(key) is not an ephemeral znode of session \(session)")
-        if ephemerals[session]?.isEmpty == true { ephemerals[session] = nil }
+        if ephemerals[session]?.isEmpty == true { ephemerals.removeValue(forKey: session) }
     }
 
     /// Enters a node and all below it where the tree is not the place to find them by. `names` lead to it.
     private mutating func note(_ node: Znode, _ names: inout [ExactText]) {
         if node.head.owner != .nobody {
             let path = names.reduce(ZnodePath.root) { $0.appending($1) }
-            if let session = node.head.owner.session { ephemerals[session, default: []].insert(path.key) }
+            if let session = node.head.owner.session { addEphemeral(path.key, of: session) }
             mortals.replace(nil, by: node.mortality, path)
         }
         for (name, child) in node.children {

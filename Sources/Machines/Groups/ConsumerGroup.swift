@@ -31,7 +31,7 @@ final class ConsumerGroup {
     /// What the members' patterns came to; those that are missing are to be looked up.
     private(set) var patterns: [ExactText: [ExactText]] = [:]
     /// Of which topics.
-    private var patternTopics: TreeDictionary<ExactText, TopicID> = [:]
+    private var patternTopics = TreeDictionary<ExactText, TopicID>()
     /// How many members name a topic, or have a pattern.
     private var nameCounts: [ExactText: Int] = [:]
     private var patternCounts: [ExactText: Int] = [:]
@@ -173,7 +173,8 @@ final class ConsumerGroup {
         // Who came with it waits for the first assignment that knows what it means.
         if hasNewPatterns { assignedAt = nil }
         let before = patterns
-        patterns = patterns.merging(topics) { $1 }.filter { patternCounts[$0.key] != nil }
+        for (pattern, names) in topics { patterns[pattern] = names }
+        for pattern in patterns.keys where patternCounts[pattern] == nil { patterns[pattern] = nil }
         return patterns.contains { before[$0.key] ?? [] != $0.value }
     }
 
@@ -236,7 +237,10 @@ final class ConsumerGroup {
     /// What most members ask for; the first of the settings where nobody does.
     var assignor: Assignor {
         let offered = desk.settings.consumer.assignors.compactMap(Assignor.init)
-        let votes = Dictionary(members.values.compactMap(\.assignor).map { ($0.exact, 1) }, uniquingKeysWith: +)
+        var votes: [ExactText: Int] = [:]
+        for member in members.values {
+            if let name = member.assignor { votes[name, default: 0] += 1 }
+        }
         let most = votes.values.max() ?? 0
         return offered.first { most > 0 && votes[$0.rawValue] == most } ?? offered.first ?? .uniform
     }

@@ -66,8 +66,10 @@ final class GroupDesk {
         chance = SeededGenerator(seed: seed)
     }
 
-    func answer(_ caller: Caller, _ message: some Message) { answers.append(CoordinatorAnswer(caller: caller, message: message)) }
+    @inline(never)
+    func answer(_ caller: Caller, _ message: any Message) { answers.append(CoordinatorAnswer(caller: caller, message: message)) }
 
+    @inline(never)
     func set(_ timer: GroupTimer, inMs: Int32) { deadlines.set(timer, at: now.instant.adding(milliseconds: Int64(inMs))) }
 
     /// Memory is freed as other members leave, so this refusal is retriable. GROUP_MAX_SIZE_REACHED would stop the consumer.
@@ -83,6 +85,7 @@ final class GroupDesk {
     }
 
     /// As Kafka makes them: the client's name for itself, and what nobody else has.
+    @inline(never)
     func newMemberID(_ prefix: String) -> String { "\(prefix)-\(UUID128(high: chance.next(), low: chance.next()))" }
 
     private static let historyMax = 10

@@ -288,7 +288,9 @@ extension GroupShard {
         let ids = (Array(groups.keys) + consumerGroups.keys).sorted()
         guard image.mayMergeEquivalentNames else { return ids }
         // An earlier release would apply the tombstones of an idle group to an active one with an equivalent id.
-        let counts = Dictionary(ids.compactMap { EquivalentName($0.text) }.map { ($0, 1) }, uniquingKeysWith: +)
+        let counts = ids.reduce(into: [EquivalentName: Int]()) { counts, id in
+            if let name = EquivalentName(id.text) { counts[name, default: 0] += 1 }
+        }
         return ids.filter { id in EquivalentName(id.text).map { counts[$0] == 1 } ?? true }
     }
 

@@ -46,6 +46,7 @@ extension ClusterImage {
     }
 
     /// Whether all that must hold does hold. O(n): for tests and simulation.
+    @_optimize(none)
     package func checkInvariants() {
         invariant(topics.count == topicIDs.count, "\(topics.count) topics, \(topicIDs.count) names")
         var count = 0
@@ -65,6 +66,7 @@ extension ClusterImage {
 }
 
 extension PartitionState {
+    @_optimize(none)
     func checkInvariants(_ name: String) {
         invariant(Set(replicas).count == replicas.count, "\(name): a replica twice in \(replicas)")
         invariant(Set(isr).isSubset(of: replicas), "\(name): ISR \(isr) outside replicas \(replicas)")

@@ -24,15 +24,15 @@ package struct TopicState: Hashable, Sendable {
 package struct ClusterImage: Sendable, Equatable {
     /// Nil until the cluster is formatted.
     package private(set) var clusterID: String?
-    package private(set) var topics: TreeDictionary<TopicID, TopicState> = [:]
-    package private(set) var topicIDs: TreeDictionary<ExactText, TopicID> = [:]
+    package private(set) var topics = TreeDictionary<TopicID, TopicState>()
+    package private(set) var topicIDs = TreeDictionary<ExactText, TopicID>()
     /// Names with `.` or `_`, spelled with `_` only: two that differ in nothing else would share metric names.
-    package private(set) var collidingNames: TreeDictionary<ExactText, TopicID> = [:]
-    package private(set) var partitions: TreeDictionary<TopicIDPartition, PartitionState> = [:]
-    package private(set) var brokers: TreeDictionary<BrokerID, BrokerRegistration> = [:]
-    package private(set) var configs: TreeDictionary<ConfigResource, TreeDictionary<String, String>> = [:]
+    package private(set) var collidingNames = TreeDictionary<ExactText, TopicID>()
+    package private(set) var partitions = TreeDictionary<TopicIDPartition, PartitionState>()
+    package private(set) var brokers = TreeDictionary<BrokerID, BrokerRegistration>()
+    package private(set) var configs = TreeDictionary<ConfigResource, TreeDictionary<String, String>>()
     private var configSpellings = ConfigSpellings()
-    package private(set) var features: TreeDictionary<String, Int16> = [:]
+    package private(set) var features: [String: Int16] = [:]
     package private(set) var nextProducerID: Int64 = 0
     package private(set) var nextBrokerEpoch: Int64 = 1
     /// Nil below `MetadataVersion.verifiedStorage`.
@@ -43,6 +43,18 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var lastOffset: Offset = -1
 
     package init() {}
+
+    /// Must list every stored property. Only tests compare images, and the synthesized operator is slow to compile.
+    @_optimize(none)
+    package static func == (a: Self, b: Self) -> Bool {
+        guard a.clusterID == b.clusterID, a.topics == b.topics, a.topicIDs == b.topicIDs,
+            a.collidingNames == b.collidingNames, a.partitions == b.partitions, a.brokers == b.brokers,
+            a.configs == b.configs, a.configSpellings == b.configSpellings, a.features == b.features,
+            a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
+            a.storageEpochs == b.storageEpochs, a.lastOffset == b.lastOffset
+        else { return false }
+        return true
+    }
 
     // MARK: Reading
 
@@ -65,13 +77,23 @@ package struct ClusterImage: Sendable, Equatable {
         }
     }
 
+    /// The matching partitions of all topics, sorted by key.
+    @inline(never)
+    func partitions(
+        where isIncluded: (TopicIDPartition, PartitionState) -> Bool
+    ) -> [(key: TopicIDPartition, value: PartitionState)] {
+        var found: [(key: TopicIDPartition, value: PartitionState)] = []
+        for entry in partitions where isIncluded(entry.key, entry.value) { found.append(entry) }
+        return found.sorted { $0.key < $1.key }
+    }
+
     /// All topics by name.
     package var topicsByName: [TopicState] { topics.values.sorted { $0.name < $1.name } }
     /// All brokers by id, fenced ones too.
     package var brokersByID: [BrokerRegistration] { brokers.values.sorted { $0.id < $1.id } }
 
     package func config(_ resource: ConfigResource) -> TreeDictionary<String, String> {
-        configs[configSpellings.resolve(resource)] ?? [:]
+        configs[configSpellings.resolve(resource)] ?? TreeDictionary()
     }
 
     // MARK: The only mutation
@@ -119,7 +141,9 @@ package struct ClusterImage: Sendable, Equatable {
         case .partitionChanged(let key, let change): changePartition(key, change)
         case .configSet(let resource, let name, let value):
             if mayMergeEquivalentNames { configSpellings.insert(resource) }
-            configs[configSpellings.resolve(resource), default: [:]][name] = value
+            var values = config(resource)
+            values[name] = value
+            configs[configSpellings.resolve(resource)] = values
         case .configRemoved(let resource, let name):
             let resource = configSpellings.resolve(resource)
             guard var values = configs[resource] else { return }
@@ -161,9 +185,10 @@ package struct ClusterImage: Sendable, Equatable {
     }
 
     private mutating func addPartition(_ key: TopicIDPartition, _ state: PartitionState) {
-        guard let count = topics[key.topic]?.partitionCount else { invariantFailed("no topic for \(key)") }
-        invariant(key.partition == count, "partition \(key) does not follow \(count) others")
-        topics[key.topic]?.partitionCount = count + 1
+        guard var topic = topics[key.topic] else { invariantFailed("no topic for \(key)") }
+        invariant(key.partition == topic.partitionCount, "partition \(key) does not follow \(topic.partitionCount) others")
+        topic.partitionCount += 1
+        topics[key.topic] = topic
         partitions[key] = state
     }
 

@@ -2,6 +2,7 @@ import Vocabulary
 
 // The broker's own configurations: Kafka's names and defaults (its 4.4 configuration pages), and ours where marked.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerBasics() {
         add(
             "node.id", .int, "1", .atLeast(0), .high,
@@ -50,6 +51,7 @@ extension ConfigCatalogue {
             does: "Java classes that export metrics. Needletail serves metrics on http.listener.")
     }
 
+    @_optimize(none)
     mutating func addBrokerNetwork() {
         add(
             "listeners", .list, "PLAINTEXT://:9092", .nonEmpty, .high, reach: .perBroker, .atStart,
@@ -141,6 +143,7 @@ extension ConfigCatalogue {
     }
 
     /// Of Kafka's workings, without a counterpart here yet or for good.
+    @_optimize(none)
     mutating func addBrokerLater() {
         addLater([
             .init(.long, "server.max.startup.time.ms", "9223372036854775807", .atLeast(0), "Time limit for broker startup."),

@@ -6,6 +6,7 @@ extension ConfigCatalogue {
         addShareCoordinator()
     }
 
+    @_optimize(none)
     private mutating func addOffsets() {
         addLines(.now, [
             .init(
@@ -43,6 +44,7 @@ extension ConfigCatalogue {
         ])
     }
 
+    @_optimize(none)
     private mutating func addTransactions() {
         addLines(.now, [
             .init(
@@ -94,6 +96,7 @@ extension ConfigCatalogue {
         ])
     }
 
+    @_optimize(none)
     private mutating func addShareCoordinator() {
         let topic = "share.coordinator.state.topic"
         addLater([

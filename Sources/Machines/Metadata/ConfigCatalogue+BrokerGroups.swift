@@ -1,5 +1,6 @@
 // Groups of consumers: classic ones, those of KIP-848, share groups (KIP-932) and streams groups (KIP-1071).
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerGroups() {
         addLines(.now, [
             .init(
@@ -37,6 +38,7 @@ extension ConfigCatalogue {
         addStreamsGroups()
     }
 
+    @_optimize(none)
     private mutating func addConsumerGroups() {
         addAssignments("consumer", .now)
         addSessions("consumer", .now)
@@ -63,6 +65,7 @@ extension ConfigCatalogue {
         ])
     }
 
+    @_optimize(none)
     private mutating func addShareGroups() {
         addAssignments("share")
         addSessions("share")
@@ -102,6 +105,7 @@ extension ConfigCatalogue {
         ])
     }
 
+    @_optimize(none)
     private mutating func addStreamsGroups() {
         addAssignments("streams")
         addSessions("streams")
@@ -120,6 +124,7 @@ extension ConfigCatalogue {
     }
 
     /// How often a kind of group is assigned anew, and where (KIP-1263).
+    @_optimize(none)
     private mutating func addAssignments(_ kind: String, _ effect: ConfigDefinition.Effect = .later) {
         addLines(effect, reach: .clusterWide, [
             .init(
@@ -143,6 +148,7 @@ extension ConfigCatalogue {
     }
 
     /// When a member of a kind of group is heard of, and when it is out.
+    @_optimize(none)
     private mutating func addSessions(_ kind: String, _ effect: ConfigDefinition.Effect = .later) {
         addLines(effect, [
             .init(

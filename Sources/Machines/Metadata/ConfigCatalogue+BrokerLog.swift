@@ -9,6 +9,7 @@ extension ConfigCatalogue {
         addCleaner()
     }
 
+    @_optimize(none)
     private mutating func addLogDirectories() {
         add(
             "log.dirs", .list, nil, .any, .high,
@@ -84,6 +85,7 @@ extension ConfigCatalogue {
             does: "Used as log.flush.interval.ms if that is not set.")
     }
 
+    @_optimize(none)
     private mutating func addLogDefaults() {
         add(
             "log.segment.bytes", .int, "1073741824", .atLeast(1_048_576), .high, reach: .clusterWide,
@@ -140,6 +142,7 @@ extension ConfigCatalogue {
             does: "Default for a topic's write.caching. Needletail only.")
     }
 
+    @_optimize(none)
     private mutating func addMessageDefaults() {
         add(
             "message.max.bytes", .int, "1048588", .atLeast(0), .high, reach: .clusterWide,
@@ -169,6 +172,7 @@ extension ConfigCatalogue {
             does: "Default for a topic's compression.zstd.level.")
     }
 
+    @_optimize(none)
     private mutating func addCleaner() {
         addLines(.now, reach: .clusterWide, [
             .init(

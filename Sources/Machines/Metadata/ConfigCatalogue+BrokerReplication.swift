@@ -2,6 +2,7 @@ import Vocabulary
 
 // How brokers copy from each other, and who leads.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerReplication() {
         add(
             "min.insync.replicas", .int, "1", .atLeast(1), .high, reach: .clusterWide,

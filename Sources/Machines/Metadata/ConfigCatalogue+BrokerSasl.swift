@@ -1,5 +1,6 @@
 // SASL, Kerberos and OAuth: accepted as in `ConfigCatalogue+BrokerSecurity.swift`.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerSasl() {
         addLater(
             [
@@ -43,6 +44,7 @@ extension ConfigCatalogue {
         addOAuthAssertions()
     }
 
+    @_optimize(none)
     private mutating func addOAuth() {
         let name = "sasl.oauthbearer"
         let package = "org.apache.kafka.common.security.oauthbearer"
@@ -70,6 +72,7 @@ extension ConfigCatalogue {
             ], ofListeners: true)
     }
 
+    @_optimize(none)
     private mutating func addOAuthAssertions() {
         let name = "sasl.oauthbearer.assertion"
         addLater(

@@ -1,5 +1,6 @@
 // Accepted so that a configuration file for Kafka can be read; a listener may have values of its own.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerSecurity() {
         addKeysAndCertificates()
         addTLS()
@@ -7,6 +8,7 @@ extension ConfigCatalogue {
     }
 
     /// These change for one listener at a time.
+    @_optimize(none)
     private mutating func addKeysAndCertificates() {
         addLater(
             [
@@ -23,6 +25,7 @@ extension ConfigCatalogue {
             ], reach: .perListener)
     }
 
+    @_optimize(none)
     private mutating func addTLS() {
         addLater(
             [
@@ -54,6 +57,7 @@ extension ConfigCatalogue {
         addLater([.init(.string, "security.providers", nil, "Java classes that provide security algorithms.")])
     }
 
+    @_optimize(none)
     private mutating func addAuthorization() {
         addLater([
             .init(

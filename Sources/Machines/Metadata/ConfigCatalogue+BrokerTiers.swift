@@ -1,5 +1,6 @@
 // Remote storage of closed segments (KIP-405): accepted and kept.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerTiers() {
         addLater([
             .init(.boolean, "remote.log.storage.system.enable", "false", "Enable tiered storage.")
@@ -24,6 +25,7 @@ extension ConfigCatalogue {
     }
 
     /// Classes that keep segments and what is known of them.
+    @_optimize(none)
     private mutating func addRemoteManagers() {
         let metadata = "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager"
         addLater([
@@ -48,6 +50,7 @@ extension ConfigCatalogue {
         ])
     }
 
+    @_optimize(none)
     private mutating func addRemoteWork() {
         addLater([
             .init(
@@ -81,6 +84,7 @@ extension ConfigCatalogue {
             ], reach: .clusterWide)
     }
 
+    @_optimize(none)
     private mutating func addRemoteQuotas() {
         for way in ["copy", "fetch"] {
             let name = "remote.log.manager.\(way)"

@@ -1,5 +1,6 @@
 // Which clients shall send which of their metrics (KIP-714). Kept for the time when somebody takes them in.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addClientMetrics() {
         addLater(
             [

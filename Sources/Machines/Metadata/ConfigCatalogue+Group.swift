@@ -1,5 +1,6 @@
 // What one group of consumers may have of its own. Its defaults are the broker's `group.*`.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addGroupConfigs() {
         func addGroup(
             _ name: String, _ type: ConfigType, _ value: String, _ effect: ConfigDefinition.Effect = .later, _ validator: ConfigValidator = .any,

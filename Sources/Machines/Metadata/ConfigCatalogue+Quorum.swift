@@ -1,6 +1,7 @@
 // The quorum that keeps the cluster's metadata: Kafka's names and defaults (KIP-595, KIP-631, KIP-853). And ZooKeeper's
 // protocol: ZooKeeper's names behind `zookeeper.`, with its defaults (its 3.9 administrator's guide) unless marked.
 extension ConfigCatalogue {
+    @_optimize(none)
     mutating func addBrokerQuorum() {
         add(
             "process.roles", .list, "broker,controller", .listOf(["broker", "controller"]), .high,
@@ -87,6 +88,7 @@ extension ConfigCatalogue {
         ])
     }
 
+    @_optimize(none)
     mutating func addBrokerMetadataLog() {
         add(
             "metadata.log.max.record.bytes.between.snapshots", .long, "20971520", .atLeast(1), .high,
@@ -114,6 +116,7 @@ extension ConfigCatalogue {
             does: "Interval between no-op records from an idle controller.")
     }
 
+    @_optimize(none)
     mutating func addZooKeeper() {
         add(
             "zookeeper.listeners", .list, "", .any, .high,

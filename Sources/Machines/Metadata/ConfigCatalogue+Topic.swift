@@ -21,6 +21,7 @@ extension ConfigCatalogue {
             does: documentation)
     }
 
+    @_optimize(none)
     private mutating func addTopicRetention() {
         addTopic(
             "cleanup.policy", .list, "delete", .listOf(["compact", "delete"]),
@@ -47,6 +48,7 @@ extension ConfigCatalogue {
             does: "How long a tombstone or unused transaction marker stays after its first compaction.")
     }
 
+    @_optimize(none)
     private mutating func addTopicSegments() {
         addTopic(
             "segment.bytes", .int, "1073741824", .atLeast(1_048_576), from: [.init("log.segment.bytes")],
@@ -84,6 +86,7 @@ extension ConfigCatalogue {
                 """)
     }
 
+    @_optimize(none)
     private mutating func addTopicMessages() {
         addTopic(
             "max.message.bytes", .int, "1048588", .atLeast(0), from: [.init("message.max.bytes")],
@@ -117,6 +120,7 @@ extension ConfigCatalogue {
             does: "With CreateTime, reject records whose timestamp is more than this far in the future.")
     }
 
+    @_optimize(none)
     private mutating func addTopicCompaction() {
         addTopic(
             "min.cleanable.dirty.ratio", .double, "0.5", .doubleRange(0, 1), .medium,
@@ -132,6 +136,7 @@ extension ConfigCatalogue {
             does: "Records older than this are compacted whatever the dirty ratio. The active segment is rolled for that.")
     }
 
+    @_optimize(none)
     private mutating func addTopicReplication() {
         addTopic(
             "min.insync.replicas", .int, "1", .atLeast(1), from: [.init("min.insync.replicas")],
@@ -154,6 +159,7 @@ extension ConfigCatalogue {
             does: "Allow share groups to use this topic as a dead-letter queue.")
     }
 
+    @_optimize(none)
     private mutating func addTopicTiers() {
         addTopic(
             "remote.storage.enable", .boolean, "false", .any, .medium, .later,

@@ -17,17 +17,25 @@ struct ConfigSpellings: Equatable, Sendable {
         }
     }
 
-    private var resources: TreeDictionary<Key, ConfigResource> = [:]
+    private var resources = TreeDictionary<Key, ConfigResource>()
+
+    @_optimize(none)
+    static func == (a: Self, b: Self) -> Bool {
+        a.resources == b.resources
+    }
 
     func resolve(_ resource: ConfigResource) -> ConfigResource {
         resources.isEmpty ? resource : Key(resource).flatMap { resources[$0] } ?? resource
     }
 
     mutating func insert(_ resource: ConfigResource) {
-        if let key = Key(resource), resources[key] == nil { resources[key] = resource }
+        if let key = Key(resource), resources[key] == nil { store(resource, for: key) }
     }
 
     mutating func remove(_ resource: ConfigResource) {
-        if let key = Key(resource) { resources[key] = nil }
+        if let key = Key(resource) { store(nil, for: key) }
     }
+
+    @_optimize(none)
+    private mutating func store(_ resource: ConfigResource?, for key: Key) { resources[key] = resource }
 }

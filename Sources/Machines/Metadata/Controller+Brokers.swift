@@ -78,9 +78,9 @@ extension Controller {
         if !old.isShuttingDown {
             draft.add(.brokerShutdownStarted(id, epoch: epoch))
             let image = draft.image
-            let touched = image.partitions.filter { $0.value.isr.contains(id) }
+            let touched = image.partitions { _, state in state.isr.contains(id) }
             var rules = RulesByTopic(effective(image), restartedUnclean: nil)
-            for (key, state) in touched.sorted(by: { $0.key < $1.key }) {
+            for (key, state) in touched {
                 let rest = state.isr.filter { $0 != id }
                 let topicRules = rules[key.topic]
                 let isCovered = rest.contains { topicRules.isLive($0, state.directory(on: $0) ?? .zero) }
@@ -127,11 +127,11 @@ extension Controller {
         if old.fullDirectories == full, old.strainedDirectories == strained { return MetadataDecision(reply: .done) }
         draft.add(.brokerDirectoriesStrained(id, epoch: epoch, full: full, strained: strained))
         let image = draft.image
-        let touched = image.partitions.filter { _, state in
+        let touched = image.partitions { _, state in
             state.isr.count > 1 && state.isr.contains(id) && (full + strained).contains(state.directory(on: id) ?? .zero)
         }
         var rules = RulesByTopic(effective(image), restartedUnclean: nil)
-        for (key, state) in touched.sorted(by: { $0.key < $1.key }) {
+        for (key, state) in touched {
             let topicRules = rules[key.topic]
             let rest = state.isr.filter { $0 != id }
             guard let next = rest.first(where: { topicRules.isWell($0, state.directory(on: $0) ?? .zero) }) else { continue }

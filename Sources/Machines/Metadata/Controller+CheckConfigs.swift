@@ -11,7 +11,7 @@ extension Controller {
         _ configs: [(name: String, value: String?)]
     ) throws(MetadataError) -> [(name: String, value: String)] {
         if configs.isEmpty { return [] }
-        var values: Values = [:]
+        var values = Values()
         let missing = configs.filter { $0.value == nil }.map(\.name)
         if !missing.isEmpty {
             throw MetadataError(

@@ -3,6 +3,7 @@ import Vocabulary
 
 // The cluster as a whole: its id, its features, its producer ids.
 extension Controller {
+    @_optimize(none)
     func formatCluster(
         _ clusterID: String, _ features: [(name: String, level: Int16)]
     ) throws(MetadataError) -> MetadataDecision {

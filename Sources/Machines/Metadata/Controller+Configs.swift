@@ -9,7 +9,7 @@ extension Controller {
         alter(changes, validateOnly: validateOnly, resource: \.resource) {
             change, image throws(MetadataError) in
             if !Self.repeated(change.values.map(\.name)).isEmpty { throw Self.repeatedKeys }
-            var values: Values = [:]
+            var values = Values()
             for (name, value) in change.values {
                 guard let value else {
                     throw MetadataError(.invalidRequest, "Null value not supported for : \(name)")

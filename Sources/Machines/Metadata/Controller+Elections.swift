@@ -10,11 +10,11 @@ extension Controller {
         on broker: BrokerID, in draft: inout Draft, restartedUnclean: Bool = false,
         leaves: (PartitionState) -> Bool
     ) {
-        let touched = draft.image.partitions.filter { _, state in
+        let touched = draft.image.partitions { _, state in
             state.replicas.contains(broker) && (state.leader == .none || leaves(state))
         }
         var rules = RulesByTopic(effective(draft.image), restartedUnclean: restartedUnclean ? broker : nil)
-        for (key, state) in touched.sorted(by: { $0.key < $1.key }) {
+        for (key, state) in touched {
             let isr = leaves(state) ? state.isr.filter { $0 != broker } : state.isr
             settle(key, state, isr: isr, rules[key.topic], in: &draft)
         }
@@ -24,11 +24,11 @@ extension Controller {
     /// leaders that are eligible by an ISR that was too small and no longer is.
     func settlePartitions(onlyTopic name: String?, in draft: inout Draft) {
         let only = name.flatMap { draft.image.topicIDs[$0] }
-        let touched = draft.image.partitions.filter { key, state in
+        let touched = draft.image.partitions { key, state in
             (only == nil || only == key.topic) && (state.leader == .none || !state.eligibleLeaders.isEmpty)
         }
         var rules = RulesByTopic(effective(draft.image), restartedUnclean: nil)
-        for (key, state) in touched.sorted(by: { $0.key < $1.key }) {
+        for (key, state) in touched {
             settle(key, state, isr: state.isr, rules[key.topic], in: &draft)
         }
     }

@@ -14,10 +14,11 @@ struct Mentions<Name: Hashable> {
         case again
     }
 
-    private var mentions: [Name: Mention]
+    private var mentions: [Name: Mention] = [:]
 
-    init(_ names: some Sequence<Name>) {
-        mentions = Dictionary(names.lazy.map { ($0, .only) }, uniquingKeysWith: { _, _ in .first })
+    init(_ names: [Name]) {
+        mentions.reserveCapacity(names.count)
+        for name in names where mentions.updateValue(.only, forKey: name) != nil { mentions[name] = .first }
     }
 
     func isRepeated(_ name: Name) -> Bool { mentions[name] != .only }

@@ -62,7 +62,7 @@ extension TransactionShard {
         // A request may name each as often as it likes.
         var wanted: [ExactText: Set<Int32>] = [:]
         for topic in addition.topics { wanted[topic.name, default: []].formUnion(topic.partitions) }
-        let counts = Dictionary(uniqueKeysWithValues: wanted.keys.map { ($0, image.topic(named: $0.text)?.partitionCount ?? 0) })
+        let counts = wanted.keys.reduce(into: [ExactText: Int32]()) { $0[$1] = image.topic(named: $1.text)?.partitionCount ?? 0 }
         let areKnown = wanted.allSatisfy { name, partitions in
             let range = 0..<counts[name]!
             return partitions.allSatisfy(range.contains)
@@ -80,7 +80,7 @@ extension TransactionShard {
         guard addition.epoch == current.epoch, addition.epoch <= Transaction.epochMax else { return addition.answer(.producerFenced) }
         if known.isPrepared { return addition.mayWait ? nil : addition.answer(.concurrentTransactions) }
         let isOngoing = known.state == .ongoing
-        let covered = Dictionary(uniqueKeysWithValues: wanted.keys.map { ($0, Set(isOngoing ? known.partitions[$0] ?? [] : [])) })
+        let covered = wanted.keys.reduce(into: [ExactText: Set<Int32>]()) { $0[$1] = Set(isOngoing ? known.partitions[$1] ?? [] : []) }
         if addition.verifyOnly {
             return addition.answer { name in
                 let covered = covered[name]!

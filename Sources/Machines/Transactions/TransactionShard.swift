@@ -26,7 +26,7 @@ package final class TransactionShard: CoordinatorMachine {
         let deadline: Instant
     }
 
-    package internal(set) var transactions: TreeDictionary<ExactText, Transaction> = [:]
+    package internal(set) var transactions = TreeDictionary<ExactText, Transaction>()
     private var spellings = TransactionSpellings()
     package var image: ClusterImage
     var settings: TransactionSettings
