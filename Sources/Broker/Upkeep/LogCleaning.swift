@@ -139,7 +139,7 @@ extension ControlLoop {
 
     private var cleanerSettings: LogCleaning.Settings {
         LogCleaning.Settings(
-            isEnabled: topicConfigs.text(ofBroker: "log.cleaner.enable") != "false",
+            isEnabled: topicConfigs.isOn(ofBroker: "log.cleaner.enable"),
             bytesMax: Int(clamping: topicConfigs.integer(ofBroker: "log.cleaner.dedupe.buffer.size", else: 128 << 20)),
             bytesPerSecond: topicConfigs.text(ofBroker: "log.cleaner.io.max.bytes.per.second").flatMap { Double($0) } ?? .infinity,
             absenceMaxMs: topicConfigs.integer(ofBroker: "log.cleaner.replica.absence.max.ms", else: 604_800_000),

@@ -25,6 +25,8 @@ final class TopicConfigs: Sendable {
         Self.integer(configs, name, else: fallback)
     }
 
+    func isOn(ofBroker name: String) -> Bool { configs.isOn(name) }
+
     func text(ofBroker name: String) -> String? {
         ConfigCatalogue.broker[name] == nil ? nil : configs.broker(name).value.map(ConfigDefinition.trimmed)
     }

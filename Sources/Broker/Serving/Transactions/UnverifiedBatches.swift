@@ -79,7 +79,7 @@ extension DataLoop {
     var verifiesTransactions: Bool {
         if verificationSeen.version != topology.version {
             let configs = EffectiveConfigs(image: topology.image, broker: broker.config.nodeID, staticProperties: broker.config.properties)
-            verificationSeen = (topology.version, configs.text("transaction.partition.verification.enable")?.lowercased() != "false")
+            verificationSeen = (topology.version, configs.isOn("transaction.partition.verification.enable"))
         }
         return verificationSeen.isOn
     }
