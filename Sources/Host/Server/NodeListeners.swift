@@ -28,7 +28,7 @@ struct NodeListeners {
     /// Opens all of them, or none.
     /// - Parameters:
     ///   - limits: of Kafka's clients; ZooKeeper's count in their total.
-    ///   - mayMove: takes any port for ZooKeeper's clients and for HTTP when the one asked for is in use.
+    ///   - mayMove: takes any port for ZooKeeper's clients and for HTTP when the one asked for is unavailable.
     init(
         _ settings: BrokerSettings, limits: ConnectionLimits, mayMove: Bool, _ logger: Logger
     ) throws(SettingsProblems) {
@@ -85,10 +85,11 @@ struct NodeListeners {
             return try OpenListener.open(listener, backlog: backlog, property: property)
         } catch {
             guard mayMove, listener.port != 0 else { throw error }
+            guard let moved = try? OpenListener.open(listener.at(0), backlog: backlog) else { throw error }
             logger.notice(
-                "A port is in use; listening on a free port instead.",
-                metadata: ["port": "\(listener.port)", "property": "\(property)"])
-            return try OpenListener.open(listener.at(0), backlog: backlog, property: property)
+                "A port is unavailable; listening on a free port instead.",
+                metadata: ["port": "\(listener.port)", "property": "\(property)", "reason": "\(error.message)"])
+            return moved
         }
     }
 }

@@ -21,9 +21,12 @@ extension OpenListener {
         let descriptor = nt_listen(address, listener.port, backlog)
         if descriptor < 0 {
             let hint =
-                errno == EADDRINUSE
-                ? "the port is in use; stop the other program or choose another port"
-                : String(cString: strerror(errno))
+                switch errno {
+                case EADDRINUSE: "the port is in use; stop the other program or choose another port"
+                case EADDRNOTAVAIL: "no network interface has this address; use a local address or an empty host"
+                case EACCES where listener.port < 1024: "permission denied; choose a port above 1023"
+                case let code: String(cString: strerror(code))
+                }
             throw problem(hint)
         }
         return OpenListener(name: listener.name, descriptor: descriptor)
