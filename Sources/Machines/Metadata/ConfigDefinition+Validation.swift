@@ -84,7 +84,8 @@ extension ConfigDefinition {
     private func validate(text value: String) throws(ConfigError) {
         switch validator {
         case .oneOf(let allowed):
-            if !allowed.contains(value) {
+            let ignoresCase = name == "group.consumer.migration.policy"  // As in Kafka.
+            if !allowed.contains(ignoresCase ? value.lowercased() : value) {
                 throw wrong(value, "String must be one of: \(allowed.joined(separator: ", "))")
             }
         case .nonEmpty:

@@ -42,7 +42,7 @@ package struct BrokerSettings: Sendable {
     package init(_ properties: Properties) throws(SettingsProblems) {
         var reader = SettingsReader(properties)
         reader.checkAll()
-        nodeID = Int32(clamping: reader.int("node.id", or: "broker.id"))
+        nodeID = reader.nodeID
         clusterID = reader.text("cluster.id")
         let all = reader.listeners("listeners") ?? []
         let told = reader.listeners("advertised.listeners") ?? all
@@ -98,7 +98,9 @@ package struct BrokerSettings: Sendable {
         for property in properties.properties { broker.properties[property.name] = property.value }
         self.broker = broker
         withoutEffect = properties.properties.map(\.name).filter {
-            ConfigCatalogue.broker[$0]?.effect == .later
+            guard let definition = ConfigCatalogue.broker[$0] else { return false }
+            let isPerListener = definition.name != $0
+            return definition.effect == .later || isPerListener
         }
 
         checkListeners(&reader, advertised: told)

@@ -29,7 +29,7 @@ package struct Properties: Sendable {
 
     /// Later ones win over the file's.
     package mutating func override(_ assignment: String) {
-        let place = "--override \(assignment)"
+        let place = "--override \(Self.withoutValue(assignment))"
         guard let equals = assignment.firstIndex(of: "="), equals > assignment.startIndex else {
             problems.append(SettingsProblem(place: place, message: "expected NAME=VALUE"))
             return
@@ -40,6 +40,11 @@ package struct Properties: Sendable {
             Property(
                 name: name, value: Self.trimmed(assignment[assignment.index(after: equals)...]), place: place)
         )
+    }
+
+    /// The name that `text` starts with. The rest may be a secret, even after a misspelled name or a wrong separator.
+    static func withoutValue(_ text: String) -> String {
+        String(trimmed(text[...]).prefix { $0 != "=" && $0 != ":" && $0 != " " && $0 != "\t" })
     }
 
     package mutating func setDefault(_ name: String, _ value: String) {
@@ -66,10 +71,13 @@ package struct Properties: Sendable {
         var joined: String.UnicodeScalarView?
         var start = 0
         var number = 0
-        // "\r\n" is one Character, so lines are cut in scalars; a lone "\r" ends a line too.
+        // "\r\n" is one Character, so lines are split on scalars.
         let scalars = String(text.unicodeScalars.filter { $0 != "\u{FEFF}" }.map(Character.init))
             .unicodeScalars
-        for piece in scalars.split(omittingEmptySubsequences: false, whereSeparator: { $0 == "\n" }) {
+        // In a file with LF line ends, a stray CR must not turn the rest of a comment into a property.
+        let endsLinesWithCR = !scalars.dropLast().contains("\n")
+        let pieces = scalars.split(omittingEmptySubsequences: false) { $0 == "\n" || (endsLinesWithCR && $0 == "\r") }
+        for piece in pieces {
             number += 1
             var line = piece
             if line.last == "\r" { line.removeLast() }
@@ -138,17 +146,26 @@ package struct Properties: Sendable {
         case "r": text += "\r"
         case "f": text += "\u{0C}"
         case "u":
-            let digits = line[index...].prefix(4)
-            guard digits.count == 4, let code = UInt32(String(digits), radix: 16),
-                let unit = Unicode.Scalar(code)
-            else {
-                return false
+            guard var code = codeUnit(line, &index) else { return false }
+            // Java writes a character above U+FFFF as a surrogate pair.
+            if (0xD800...0xDBFF).contains(code), line[index...].starts(with: "\\u".unicodeScalars) {
+                index = line.index(index, offsetBy: 2)
+                guard let low = codeUnit(line, &index), (0xDC00...0xDFFF).contains(low) else { return false }
+                code = (code - 0xD800) << 10
+                code += 0x10000 + (low - 0xDC00)
             }
+            guard let unit = Unicode.Scalar(code) else { return false }
             text.unicodeScalars.append(unit)
-            index = line.index(index, offsetBy: 4)
         default: text.unicodeScalars.append(escaped)
         }
         return true
+    }
+
+    /// Consumes four hex digits.
+    private static func codeUnit(_ line: Substring.UnicodeScalarView, _ index: inout String.Index) -> UInt32? {
+        let digits = line[index...].prefix(4)
+        index = digits.endIndex
+        return digits.count == 4 ? UInt32(String(digits), radix: 16) : nil
     }
 
     private static func isBlank(_ scalar: Unicode.Scalar) -> Bool {

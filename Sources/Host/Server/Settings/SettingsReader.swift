@@ -40,12 +40,14 @@ struct SettingsReader {
         return properties[name] ?? ConfigCatalogue.broker[name]?.defaultValue
     }
 
-    func int(_ name: String, or older: String? = nil) -> Int {
-        if let older, properties[name] == nil, properties[older] != nil { return int(older) }
-        return Int(text(name) ?? "") ?? 0
+    /// Not trimmed like other numbers: an id next to a no-break space is recorded as 0 in existing log directories.
+    var nodeID: Int32 {
+        let name = properties["node.id"] == nil && properties["broker.id"] != nil ? "broker.id" : "node.id"
+        return Int32(text(name) ?? "") ?? 0
     }
 
-    func isOn(_ name: String) -> Bool { text(name)?.lowercased() == "true" }
+    func int(_ name: String) -> Int { Int(ConfigDefinition.trimmed(text(name) ?? "")) ?? 0 }
+    func isOn(_ name: String) -> Bool { ConfigDefinition.trimmed(text(name) ?? "").lowercased() == "true" }
     func list(_ name: String) -> [String] { ConfigDefinition.list(text(name) ?? "") }
 
     mutating func listeners(_ name: String) -> [Listener]? {
@@ -104,6 +106,8 @@ struct SettingsReader {
     // MARK: - Suggestions
 
     private static func unknown(_ name: String) -> String {
+        let shown = Properties.withoutValue(name)
+        if shown != name { return "expected '=' after '\(shown)'" }
         if let topic = ConfigCatalogue.topic[name] {
             let broker = topic.brokerSynonym.map { "; to change the default for all topics, set '\($0)'" } ?? ""
             return "'\(name)' is a topic config, not a broker property\(broker)"
