@@ -101,7 +101,7 @@ import Testing
 
     @Test(arguments: [
         "GET / HTTP/1.1\r\nx: ", "GET / HTTP/1.1\r\n\r\nGET / HTTP/1.1\r\ncontent-length: 9999\r\n\r\n",
-        "GET /large HTTP/1.1\r\n\r\n",
+        "GET /large HTTP/1.1\r\n\r\n", "GET / HTTP/1.0\r\n\r\n",
     ])
     func `activity does not extend the head, body or write deadline`(request: String) throws {
         let server = try Server(transferMs: 200)
@@ -116,6 +116,19 @@ import Testing
         #expect(try statuses(server.connect("GET / HTTP/1.1\r\n\0\r\n")) == [400])
         let head = "GET / HTTP/1.1\r\n" + String(repeating: "x: y\r\n", count: 256)
         #expect(try statuses(server.connect("\(head)\r\n\(head)x: y\r\n")) == [200, 400])
+    }
+
+    @Test(arguments: ["HTTP/1.0", "HTTP/1.1\r\nconnection: close"])
+    func `a trailing newline does not truncate the last response`(ending: String) throws {
+        let server = try Server()
+        defer { server.stop() }
+        let client = try server.connect("GET /held \(ending)\r\n\r\n")
+        let reply = try server.heldReply()
+        try client.send([UInt8(ascii: "\n")])
+        let body = String(repeating: "x", count: Server.largeBytes)
+        reply(HTTPServer.Answer(status: 200, contentType: "text/plain", body: body + "."))
+        let last = try client.receive(Server.largeBytes + 1000).last
+        #expect(last == UInt8(ascii: "."))
     }
 
     @Test func `an idle connection is closed`() throws {

@@ -15,7 +15,7 @@ final class HTTPResponder {
         EVHTTP_REQ_OPTIONS, EVHTTP_REQ_CONNECT,
     ]
 
-    private enum Phase { case reading, handling, writing, closing }
+    private enum Phase { case reading, handling, writing, lingering, closing }
 
     private let connection: OpaquePointer
     private let timeouts: HTTPServer.Timeouts
@@ -115,6 +115,9 @@ final class HTTPResponder {
             evbuffer_add(request.pointee.output_buffer, answer.body, answer.body.utf8.count)
         }
         evhttp_send_reply(request, Int32(answer.status), nil, nil)
+        // The head is serialized. evhttp reads the headers again after writing it, and must leave closing to `linger`.
+        evhttp_clear_headers(headers)
+        evhttp_add_header(request.pointee.input_headers, "connection", "keep-alive")
         // Reading while writing would buffer pipelined requests, and drop the response on a half-close.
         bufferevent_disable(stream, Int16(EV_READ))
     }
@@ -135,6 +138,7 @@ final class HTTPResponder {
     /// Inspects the last `count` bytes of the input before evhttp parses them.
     private func didRead(_ count: Int) {
         let length = evbuffer_get_length(input)
+        if phase == .lingering { return discardInput() }
         guard length <= Self.headBytesMax + Self.bodyBytesMax else { return close() }
         guard count > 0, phase == .reading, !scanner.isComplete else { return }
         let bytes = UnsafeBufferPointer(start: evbuffer_pullup(input, -1)!, count: length)
@@ -156,7 +160,7 @@ final class HTTPResponder {
             default: phase = .writing  // Then close, which evhttp does not do after a malformed CONNECT.
             }
         } else if phase == .writing, length == 0 {
-            guard keepsAlive else { return close() }
+            guard keepsAlive else { return linger() }
             (phase, scanner, keepsAlive) = (.reading, HTTPHeadScanner(), false)
             setDeadline(timeouts.idleMs)
             didRead(evbuffer_get_length(input))
@@ -164,6 +168,16 @@ final class HTTPResponder {
     }
 
     // MARK: - Closing
+
+    /// Half-closes, then waits for the client's close or the write deadline. Closing with unread input, such as a
+    /// trailing newline, would reset the connection and truncate the response (RFC 9112, section 9.6).
+    private func linger() {
+        phase = .lingering
+        shutdown(bufferevent_getfd(stream), Int32(SHUT_WR))
+        discardInput()
+    }
+
+    private func discardInput() { evbuffer_drain(input, evbuffer_get_length(input)) }
 
     /// Closes later in this loop iteration, because evhttp may be using the connection further up the stack.
     func close() {
