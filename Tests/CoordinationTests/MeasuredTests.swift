@@ -6,8 +6,8 @@ import Vocabulary
 
 /// A million znodes of 100 bytes: prints what they cost. Takes long, so only on request:
 ///
-///     MEASURE=1000000 ROOMS=Coordination swift test -c release -Xswiftc -enable-testing --filter MeasuredTests
-@Suite(.serialized, .enabled(if: getenv("MEASURE") != nil, "a benchmark; set MEASURE=1 to run it"))
+///     MEASURE=1000000 MODULES=Coordination swift test -c release -Xswiftc -enable-testing --filter MeasuredTests
+@Suite(.serialized, .enabled(if: getenv("MEASURE") != nil, "a benchmark; set MEASURE=1000000 to run it"))
 struct MeasuredTests {
     private static let count = getenv("MEASURE").flatMap { Int(String(cString: $0)) } ?? 1_000_000
 

@@ -12,7 +12,9 @@ struct SortingTests {
         for key: (Int) -> Int in [{ ($0 * $0 + 5 * $0 + 9) % 11 }, { $0 / 3 }, { (count - $0) / 3 }] {
             let items = (0..<count).map { Item(key($0)) }
             let expected = (0...count + 11).flatMap { key in items.filter { $0.key == key } }
-            #expect(items.sorted { $0.key < $1.key }.elementsEqual(expected, by: ===))
+            #expect(
+                items.sorted { $0.key < $1.key }.map(ObjectIdentifier.init)
+                    == expected.map(ObjectIdentifier.init))
             #expect(items.lazy.map(\.key).sorted() == expected.map(\.key))
         }
     }

@@ -154,7 +154,7 @@ struct ClusterQuorum: ParsableCommand {
             rows.append([
                 "\(replica.replicaId)", isLeader ? "leader" : role, "\(replica.replicaDirectoryId)",
                 view.endpoint(of: replica.replicaId) ?? "-", "\(replica.logEndOffset)",
-                "\(end - replica.logEndOffset)", silent.map { "\($0) ms" } ?? "never heard",
+                "\(end - replica.logEndOffset)", silent.map { "\($0) ms" } ?? "no contact",
             ])
         }
         if json { return }
