@@ -10,7 +10,7 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
 from administration import result
-from broker import eventually
+from broker import eventually, needletail
 from cluster import LATEST_VERSION
 from stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, records_of, table_of, znodes_of
 
@@ -46,6 +46,14 @@ def check(cluster, manifest):
 
 def test_every_released_format_is_stored():
     assert {archive.name.split("-")[0] for archive in STORED} >= {"f3186a8", "719c83e", "f61c61a", "02d5bda"}
+
+
+@pytest.mark.parametrize("archive", sorted(ARCHIVES.rglob("*.tar.xz")), ids=lambda archive: archive.name)
+def test_stored_data_dumps_without_a_problem(archive, tmp_path):
+    with tarfile.open(archive) as tar:
+        tar.extractall(tmp_path)
+    done = needletail("log", "dump", "--quiet", tmp_path)
+    assert done.returncode == 0 and not done.stdout.startswith("0 files"), done.stdout
 
 
 @pytest.mark.parametrize("archive", STORED, ids=lambda archive: archive.name.removesuffix(".tar.xz"))

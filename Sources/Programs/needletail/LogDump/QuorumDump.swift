@@ -71,7 +71,7 @@ struct QuorumDump {
         do throws(FieldError) {
             var input = FieldReader(slice: body[1...])
             let version = try input.integer(UInt16.self)
-            guard version == 2 else { return dump.problem(path, "has version \(version), not 2") }
+            guard version == 2 || version == 3 else { return dump.problem(path, "has version \(version), not 2 or 3") }
             let end = try input.integer(Int64.self)
             let term = try input.integer(Int32.self)
             let timestamp = try input.integer(Int64.self)
@@ -81,6 +81,9 @@ struct QuorumDump {
             let voters = try input.array(itemBytesMin: 23, Self.voter)
             if voters.isEmpty { dump.line("  no voters recorded") }
             for voter in voters { dump.line("  voter \(voter)") }
+            if version == 3 {
+                for start in try input.array(itemBytesMin: 20, Self.termStart) { dump.line("  \(start)") }
+            }
             try input.end()
         } catch {
             dump.problem(path, "has a corrupt header: \(error)")
@@ -93,6 +96,13 @@ struct QuorumDump {
         let directory = try input.uuid()
         let host = try input.string()
         return "\(id)@\(host):\(try input.integer(UInt16.self)):\(directory)"
+    }
+
+    private static func termStart(_ input: inout FieldReader) throws(FieldError) -> String {
+        let term = try input.integer(Int32.self)
+        let offset = try input.integer(Int64.self)
+        let timestamp = try input.integer(Int64.self)
+        return "term \(term) began at offset \(offset), timestamp \(timestamp)"
     }
 
     private func ends(_ body: [UInt8], sections: UInt64) -> Bool {
