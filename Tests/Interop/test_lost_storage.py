@@ -184,3 +184,20 @@ def test_truncation_after_an_unclean_election_is_logged_counted_and_saved(new_cl
     eventually(lambda: metric(complete, TRUNCATED) == 15, what="15 truncated records in the metric")
     saved = b"".join(path.read_bytes() for path in complete.log_dirs[0].glob("pair-0*-truncated/*.log"))
     assert saved.count(b"given up") == 15
+
+
+def test_giving_up_a_sole_replica_is_an_unclean_election(new_cluster):
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
+    controller, victim = cluster.leader(), cluster.followers()[0]
+    cluster.create("alone", [[victim.number]])
+    cluster.write("alone", {0: [b"given up"]})
+    victim.stop()
+    victim.wipe()
+    cluster.format_to_join(victim)
+    victim.start(40)
+    elections = "cluster_unclean_leader_elections_total"
+    assert metric(controller, elections) == 0
+
+    cluster.tool("topic", "elect", "alone", "--unclean")
+    eventually(lambda: metric(controller, elections) == 1, what="the election in the metric")
+    eventually(lambda: any(logged(s, "Unclean leader", "topic=alone") for s in cluster.servers), what="a warning")

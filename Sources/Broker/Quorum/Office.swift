@@ -198,7 +198,7 @@ final class Office {
                 throw MetadataError(.staleBrokerEpoch, "The session of broker \(id) has ended.")
             }
             let decision = try state.metadata.decide(command, at: turn.now.timestamp)
-            if case .reportLogs = command { logElections(decision.records) }
+            logElections(decision.records, after: command)
             let size = decision.isAtomic ? max(1, decision.records.count) : Controller.recordsPerBatchMax
             for start in stride(from: 0, to: decision.records.count, by: size) {
                 beginCommand()
@@ -214,14 +214,15 @@ final class Office {
         return count
     }
 
-    /// Warns of the elections on evidence that mean that a replica lost data.
-    private func logElections(_ records: [MetadataRecord]) {
+    /// Warns of unclean elections, and of the elections on evidence that mean that a replica lost data.
+    private func logElections(_ records: [MetadataRecord], after command: MetadataCommand) {
         let image = state.metadata.image
         let notable = records.compactMap { record -> (TopicIDPartition, BrokerID, String)? in
             guard case .partitionChanged(let key, let change) = record, let leader = change.leader, let old = image.partitions[key]
             else { return nil }
+            if change.isUncleanElection { return (key, leader, "Unclean leader election; committed records may be lost.") }
+            guard case .reportLogs = command else { return nil }
             if leader == .none { return (key, old.leader, "Demoted a leader that lacks committed records.") }
-            if change.uncleanEpoch != nil { return (key, leader, "Unclean leader election; committed records may be lost.") }
             return old.eligibleLeaders.contains(leader) ? nil : (key, leader, "Elected the most complete replica from outside the ELR.")
         }
         for (key, id, message) in notable.prefix(20) {

@@ -53,7 +53,7 @@ extension ControlLoop {
     func countChanges(_ records: [MetadataRecord]) {
         for case .partitionChanged(let key, let change) in records {
             if let leader = change.leader, leader != .none { partitionChanges.elections += 1 }
-            if change.recovery == .recovering { partitionChanges.uncleanElections += 1 }
+            if change.isUncleanElection { partitionChanges.uncleanElections += 1 }
             guard let isr = change.isr, let before = image.partitions[key]?.isr else { continue }
             if isr.count < before.count { partitionChanges.isrShrinks += 1 }
             if isr.count > before.count { partitionChanges.isrExpands += 1 }

@@ -111,6 +111,14 @@ package struct PartitionChange: Hashable, Sendable {
 
     package init(partitionEpoch: Int32) { self.partitionEpoch = partitionEpoch }
 
+    /// Whether this elects a leader that may lack committed records.
+    package var isUncleanElection: Bool {
+        if recovery == .recovering || uncleanEpoch != nil { return true }
+        // A sole replica gets neither mark. Its election is unclean if it gives up the directory that held the log.
+        guard let leader, leader != .none else { return false }
+        return replicas == nil && directories == [ReplicaDirectory.unassigned]
+    }
+
     /// The difference between two states, as the record to write; nil when nothing but epochs could differ.
     ///
     /// The leader epoch of `new` must be right already; the partition epoch becomes the next one.
