@@ -101,6 +101,14 @@ def cli(server):
 
 
 @pytest.mark.parametrize("command", [["list"], ["lag"]])
+def test_a_suggested_command_hides_secrets(make_broker):
+    stopped = make_broker()
+    stopped.stop()
+    done = needletail("cluster", "recover", stopped.write_properties(), "--override", "ssl.key.password=s3=cr", "--yes")
+    assert done.returncode == 0, done.stderr
+    assert "ssl.key.password=[hidden]" in done.stdout and "s3=cr" not in done.stdout + done.stderr
+
+
 def test_each_group_is_one_aligned_row(cli, command):
     table = cli("group", *command)
     assert [unescaped(row.split("  ")[0]) for row in table[1:]] == sorted(GROUPS)
@@ -245,6 +253,14 @@ def test_a_suggested_command_quotes_its_arguments(make_broker):
     arguments = [str(file), "--override", "broker.rack=$a b"]
     [step] = [line for line in run("cluster", "recover", *arguments, "--yes") if "Start this broker: " in line]
     assert shlex.split(step.split(": ", 1)[1]) == ["needletail", "start", *arguments]
+
+
+def test_a_suggested_command_hides_secrets(make_broker):
+    stopped = make_broker()
+    stopped.stop()
+    done = needletail("cluster", "recover", stopped.write_properties(), "--override", "ssl.key.password=s3=cr", "--yes")
+    assert done.returncode == 0, done.stderr
+    assert "ssl.key.password=[hidden]" in done.stdout and "s3=cr" not in done.stdout + done.stderr
 
 
 def test_each_group_is_one_series(server):

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientRuntime
 import Glibc
 import Loops
+import Metadata
 import Quorum
 import Server
 import Vocabulary
@@ -133,8 +134,10 @@ struct ClusterRecover: ParsableCommand {
         print("Recovered: broker \(survivor) is now the only voter of cluster \(plan.clusterID).")
         print()
         print("Next steps:")
-        let start = ["needletail", "start", file] + override.flatMap { ["--override", $0] }
+        let shown = override.map(hidingSecret)
+        let start = ["needletail", "start", file] + shown.flatMap { ["--override", $0] }
         step("Start this broker: ", command: start)
+        if shown != override { print("     Replace [hidden] with the values that you passed.") }
         if !plan.otherBrokers.isEmpty {
             let ids = plan.otherBrokers.map(\.description).joined(separator: ", ")
             step("Stop each other broker (\(ids)), \(rejoin)")
@@ -151,6 +154,12 @@ struct ClusterRecover: ParsableCommand {
         step(
             "Run 'needletail cluster status' until it reports no problems. "
                 + "Until then, acks=all records may have fewer copies than min.insync.replicas.")
+    }
+
+    /// A property that the catalogue does not know may be a secret too.
+    private func hidingSecret(_ assignment: String) -> String {
+        let name = String(decoding: assignment.utf8.prefix { $0 != UInt8(ascii: "=") }, as: UTF8.self)
+        return ConfigCatalogue.broker[name]?.isSensitive == false ? assignment : "\(name)=[hidden]"
     }
 
     private func byTopic(_ partitions: [TopicPartition]) -> [String] {
