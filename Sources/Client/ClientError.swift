@@ -40,6 +40,7 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
             "the broker and this client have no version of \(Self.name(ofAPI: apiKey)) in common"
         case .malformed(let what): "malformed response from the broker: \(what)"
         case .broker(let code, let message?) where !message.isEmpty: "\(code.name): \(message)"
+        case .broker(.noReassignmentInProgress, _): "NO_REASSIGNMENT_IN_PROGRESS: there is no reassignment to cancel"
         case .broker(let code, _): code.name
         }
     }

@@ -52,7 +52,10 @@ package final class ReceiveBuffer {
     private func frameLength() throws(ClientError) -> Int? {
         guard end - start >= 4 else { return nil }
         let length = Int(Int32(bigEndian: memory.loadUnaligned(fromByteOffset: start, as: Int32.self)))
-        guard length >= 4, length <= frameBytesMax else { throw .malformed("invalid frame size \(length)") }
+        guard length >= 4, length <= frameBytesMax else {
+            let isHTTP = length == 0x4854_5450  // "HTTP"
+            throw .malformed(isHTTP ? "this is an HTTP port; check the port number" : "invalid frame size \(length)")
+        }
         return length
     }
 

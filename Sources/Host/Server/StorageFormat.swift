@@ -102,7 +102,7 @@ package struct StorageFormat {
                     place: storage.member.file,
                     message:
                         "\(storage.leftAloneWhy); nothing was changed. Use --ignore-formatted to skip "
-                        + "formatted brokers")
+                        + "formatted directories")
             }
         }
         guard !kept.isEmpty, !fresh.isEmpty, voters == .members else { return [] }

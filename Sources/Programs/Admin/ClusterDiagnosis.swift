@@ -158,13 +158,18 @@ package struct ClusterDiagnosis {
             "leaderless_partitions", unled, "without a leader",
             "If their data is permanently lost, 'needletail topic elect TOPIC --unclean' elects a replica "
                 + "that may lack committed records.")
+        let lowerMinimum = """
+            If a partition with a leader rejects acks=all writes that cannot wait, accept fewer copies with \
+            'needletail topic alter TOPIC --config min.insync.replicas=N'.
+            """
+        let needsLeader = "These partitions need a leader first."
         add(
             "under_min_isr_partitions", belowMinimum, "below min.insync.replicas",
-            "If acks=all writes are rejected and cannot wait, accept fewer copies with "
-                + "'needletail topic alter TOPIC --config min.insync.replicas=N'.")
+            belowMinimum.allSatisfy { $0.state.leader == .none } ? needsLeader : lowerMinimum)
         add(
             "under_replicated_partitions", degraded, "under-replicated",
-            "Running replicas catch up by themselves; if they do not, check disks, network and throttles.")
+            degraded.allSatisfy { $0.state.leader == .none }
+                ? needsLeader : "Running replicas catch up by themselves; if they do not, check disks, network and throttles.")
     }
 
     private mutating func checkInternalTopics() {
@@ -193,11 +198,22 @@ package struct ClusterDiagnosis {
             partitions.flatMap { _, _, state in
                 state.replicas.filter { state.leader == .none || !state.isr.contains($0) }
             })
-        let brokers = absent.sorted().map(String.init).joined(separator: ", ")
+        let running = absent.intersection(facts.brokers).subtracting(facts.fenced).filter { facts.unreachable[$0] == nil }
+        let down = absent.subtracting(running)
+        var remedy = ""
+        if !down.isEmpty { remedy += "Bring the replicas on \(Self.named(down)) online. " }
+        if !running.isEmpty {
+            remedy += "The replicas on running \(Self.named(running)) are behind, or their disk failed or was replaced. "
+        }
         add(
             code,
             "\(partitions.count) \(partitions.count == 1 ? "partition is" : "partitions are") \(condition): \(names).",
-            "Bring the replicas on \(absent.count == 1 ? "broker" : "brokers") \(brokers) online. \(advice)")
+            remedy + advice)
+    }
+
+    private static func named(_ brokers: Set<Int32>) -> String {
+        let ids = brokers.sorted().map(String.init).joined(separator: ", ")
+        return brokers.count == 1 ? "broker \(ids)" : "brokers \(ids)"
     }
 
     private mutating func add(_ code: String, _ message: String, _ remedy: String) {

@@ -15,7 +15,7 @@ struct Needletail: ParsableCommand {
             """,
         groupedSubcommands: [
             CommandGroup(name: "Broker", subcommands: brokerCommands),
-            CommandGroup(name: "Topics and records", subcommands: clientCommands),
+            CommandGroup(name: "Client", subcommands: clientCommands),
             CommandGroup(name: "Tools", subcommands: toolCommands),
         ])
 
@@ -44,8 +44,15 @@ struct Needletail: ParsableCommand {
         let mayQuoteNewline = CommandLine.arguments.contains { $0.utf8.contains(UInt8(ascii: "\n")) }
         let joined = 1 + (mayQuoteNewline ? message(for: error).utf8.count { $0 == UInt8(ascii: "\n") } : 0)
         complain(lines.prefix(joined).joined(separator: "\n"))
+        for (flag, ours) in kafkaFlags where message(for: error).hasPrefix("Unknown option '\(flag)'") {
+            complain("The equivalent of Kafka's \(flag) is \(ours).")
+        }
         for line in lines.dropFirst(joined) { writeLine(TerminalLine(relaying: line), to: STDERR_FILENO) }
     }
+
+    private static let kafkaFlags = [
+        ("--bootstrap-server", "--bootstrap, or -b"), ("--from-beginning", "'consume --from beginning'"),
+    ]
 
     private static let brokerCommands: [any ParsableCommand.Type] = [
         Start.self, Dev.self, Format.self, ClusterCommand.self,

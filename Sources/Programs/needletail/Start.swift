@@ -13,7 +13,7 @@ struct Start: ParsableCommand {
         abstract: "Start a broker from a configuration file.",
         discussion: """
             The file uses Kafka's property names; see docs/configuration.md. The broker prints one line to \
-            standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a graceful \
+            standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a controlled \
             shutdown, and a second signal exits immediately.
 
             Examples:

@@ -22,7 +22,12 @@ struct ClusterCordon: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        try AdminSession(connection).cordon(id, undo: undo)
+        let session = AdminSession(connection)
+        let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
+        guard brokers.contains(where: { $0.brokerId == id }) else {
+            throw Failure.unavailable("broker \(id) is not registered; run 'needletail cluster brokers --fenced' to list the brokers")
+        }
+        try session.cordon(id, undo: undo)
         print("broker \(id) is \(undo ? "no longer cordoned" : "cordoned")")
     }
 }
@@ -53,8 +58,9 @@ struct ClusterDrain: ParsableCommand {
         }
         let plan = BalancePlan(brokers: cluster.candidates(leaving: id), partitions: cluster.partitions, evensOut: false)
         if let stuck = plan.stuck.first {
+            let others = plan.stuck.count > 1 ? " and \(count(plan.stuck.count - 1, "more partition"))" : ""
             throw Failure.failed(
-                "\(stuck.topic)-\(stuck.partition)\(plan.stuck.count > 1 ? " and \(plan.stuck.count - 1) more" : "") cannot leave broker \(id): "
+                "\(stuck.topic)-\(stuck.partition)\(others) cannot leave broker \(id): "
                     + "every eligible broker already has a replica; add a broker, uncordon one with "
                     + "'needletail cluster cordon ID --undo', or lower the replication factor")
         }

@@ -46,8 +46,8 @@ struct ClusterStatus: ParsableCommand {
             print("brokers     \(count(facts.brokers.count, "broker"))\(list(fenced, "fenced"))")
             if let quorum = facts.quorum {
                 print(
-                    "quorum      broker \(quorum.leaderId) leads \(count(voters.count, "voter")) since epoch "
-                        + "\(quorum.leaderEpoch)\(list(silent, "silent"))")
+                    "quorum      leader \(quorum.leaderId), epoch \(quorum.leaderEpoch), "
+                        + "\(count(voters.count, "voter"))\(list(silent, "silent"))")
             } else {
                 print("quorum      NO LEADER; metadata changes and partition leader elections are blocked")
             }

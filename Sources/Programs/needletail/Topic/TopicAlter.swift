@@ -8,7 +8,7 @@ struct TopicAlter: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "alter", abstract: "Change a topic's configuration or add partitions.",
         discussion: """
-            Other properties keep their values. The partition count can only increase. Existing records are \
+            Other configs keep their values. The partition count can only increase. Existing records are \
             not moved, so a key may map to a different partition afterwards.
 
             Examples:
@@ -21,10 +21,10 @@ struct TopicAlter: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(
         name: .shortAndLong,
-        help: ArgumentHelp("Set a topic property. May be repeated.", valueName: "name=value"))
+        help: ArgumentHelp("Set a topic config. May be repeated.", valueName: "name=value"))
     var config: [ConfigPair] = []
     @Option(
-        help: ArgumentHelp("Reset a property to its default. May be repeated.", valueName: "name"))
+        help: ArgumentHelp("Reset a topic config to its default. May be repeated.", valueName: "name"))
     var deleteConfig: [String] = []
     @Option(name: .shortAndLong, help: "The new total number of partitions.") var partitions: Int32?
 

@@ -23,7 +23,7 @@ struct TopicCreate: ParsableCommand {
     var replicationFactor: Int16?
     @Option(
         name: .shortAndLong,
-        help: ArgumentHelp("Set a topic property. May be repeated.", valueName: "name=value"))
+        help: ArgumentHelp("Set a topic config. May be repeated.", valueName: "name=value"))
     var config: [ConfigPair] = []
     @Flag(help: "Succeed if a topic already exists.") var ifNotExists = false
     @Flag(help: "Validate the request without creating anything.") var validateOnly = false

@@ -9,7 +9,7 @@ struct TopicDescribe: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "describe", abstract: "Show partitions, leaders, offsets and configuration of topics.",
         discussion: """
-            Properties with default values are shown only with --all-configs.
+            Topic configs with default values are shown only with --all-configs.
 
             Examples:
               needletail topic describe orders
@@ -19,7 +19,7 @@ struct TopicDescribe: ParsableCommand {
 
     @Argument(help: "Names of the topics. (default: all)") var names: [String] = []
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Include properties with default values.") var allConfigs = false
+    @Flag(help: "Include topic configs with default values.") var allConfigs = false
     @Flag(help: "Print one line of JSON per topic.") var json = false
     @Flag(help: "Show only partitions with replicas outside the ISR.") var underReplicated = false
     @Flag(help: "Show only partitions without a leader.") var unavailable = false

@@ -23,7 +23,7 @@ struct ZnodeCreate: ParsableCommand {
     @OptionGroup var options: ZnodeOptions
     @Flag(help: "Create an ephemeral znode, and keep it until interrupted.") var ephemeral = false
     @Flag(help: "Append a ten-digit sequence number to the name.") var sequential = false
-    @Flag(help: "Create a container, which is deleted after its last child.") var container = false
+    @Flag(help: "Create a container, which is deleted once its last child is deleted.") var container = false
     @Option(
         help: ArgumentHelp(
             "Delete the znode once it has no children and is unmodified for this long.", valueName: "ms")
@@ -61,6 +61,8 @@ struct ZnodeCreate: ParsableCommand {
         case .failure(.nodeExists) where ifNotExists:
             if format == .text { print("\(path) already exists") } else { report(path, nil) }
             return
+        case .failure(.noNode) where !parents:
+            throw Failure.failed("\(path): \(ResultCode.noNode): the parent znode does not exist; pass --parents to create it")
         default: throw ZnodeText.unexpected(reply, path)
         }
         guard ephemeral else { return }
