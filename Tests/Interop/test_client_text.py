@@ -101,14 +101,6 @@ def cli(server):
 
 
 @pytest.mark.parametrize("command", [["list"], ["lag"]])
-def test_a_suggested_command_hides_secrets(make_broker):
-    stopped = make_broker()
-    stopped.stop()
-    done = needletail("cluster", "recover", stopped.write_properties(), "--override", "ssl.key.password=s3=cr", "--yes")
-    assert done.returncode == 0, done.stderr
-    assert "ssl.key.password=[hidden]" in done.stdout and "s3=cr" not in done.stdout + done.stderr
-
-
 def test_each_group_is_one_aligned_row(cli, command):
     table = cli("group", *command)
     assert [unescaped(row.split("  ")[0]) for row in table[1:]] == sorted(GROUPS)

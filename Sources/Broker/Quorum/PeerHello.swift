@@ -91,7 +91,9 @@ struct PeerHello: Equatable {
     private static func details(from input: inout FieldReader, highest: UInt16) throws(FieldError) -> Details
     {
         let lowest = try input.integer(UInt16.self)
-        guard lowest <= highest else { throw input.malformed("invalid version range \(lowest) to \(highest)") }
+        guard lowest <= highest else {
+            throw input.malformed("invalid version range \(lowest) to \(highest)")
+        }
         let history = try input.optional(ClusterHistory.init(from:))
         let isLogEmpty = try input.boolean()
         let epochs = try input.array(itemBytesMin: 24) { input throws(FieldError) in

@@ -23,7 +23,8 @@ extension OpenListener {
             let hint =
                 switch errno {
                 case EADDRINUSE: "the port is in use; stop the other program or choose another port"
-                case EADDRNOTAVAIL: "no network interface has this address; use a local address or an empty host"
+                case EADDRNOTAVAIL:
+                    "no network interface has this address; use a local address or an empty host"
                 case EACCES where listener.port < 1024: "permission denied; choose a port above 1023"
                 case let code: String(cString: strerror(code))
                 }

@@ -65,6 +65,7 @@ extension Controller {
         guard image.metadataVersion < version else { return }
         throw MetadataError(
             .unsupportedVersion,
-            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize")
+            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize"
+        )
     }
 }

@@ -169,7 +169,9 @@ package struct ClusterDiagnosis {
         add(
             "under_replicated_partitions", degraded, "under-replicated",
             degraded.allSatisfy { $0.state.leader == .none }
-                ? needsLeader : "Running replicas catch up by themselves; if they do not, check disks, network and throttles.")
+                ? needsLeader
+                : "Running replicas catch up by themselves; if they do not, check disks, network and throttles."
+        )
     }
 
     private mutating func checkInternalTopics() {
@@ -198,12 +200,15 @@ package struct ClusterDiagnosis {
             partitions.flatMap { _, _, state in
                 state.replicas.filter { state.leader == .none || !state.isr.contains($0) }
             })
-        let running = absent.intersection(facts.brokers).subtracting(facts.fenced).filter { facts.unreachable[$0] == nil }
+        let running = absent.intersection(facts.brokers).subtracting(facts.fenced).filter {
+            facts.unreachable[$0] == nil
+        }
         let down = absent.subtracting(running)
         var remedy = ""
         if !down.isEmpty { remedy += "Bring the replicas on \(Self.named(down)) online. " }
         if !running.isEmpty {
-            remedy += "The replicas on running \(Self.named(running)) are behind, or their disk failed or was replaced. "
+            remedy +=
+                "The replicas on running \(Self.named(running)) are behind, or their disk failed or was replaced. "
         }
         add(
             code,

@@ -29,7 +29,9 @@ struct QuorumDiagnosticsTests {
         let link = try #require(cluster[0].links.link(to: cluster[1].replica.me))
         cluster[0].links.send(.ask(id: 1, .readIndex), on: link)
         #expect(
-            cluster[0].links.unreachable(silenceMs: 500).map(\.reason) == ["connected, but not responding", "down"])
+            cluster[0].links.unreachable(silenceMs: 500).map(\.reason) == [
+                "connected, but not responding", "down",
+            ])
     }
 
     @Test func `repeated hellos from another cluster are logged once`() throws {
