@@ -54,6 +54,7 @@ extension Cluster {
         for item in queue { transmit(item, on: id) }
     }
 
+    @_optimize(none)
     mutating func lost(_ id: LinkID, _ error: ClientError, at now: Instant) {
         guard let link = links.removeValue(forKey: id), let owner = owners.removeValue(forKey: id) else {
             return

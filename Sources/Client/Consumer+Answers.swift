@@ -10,6 +10,7 @@ extension Consumer {
         return request
     }
 
+    @_optimize(none)
     mutating func listed(
         _ token: Int, _ response: ListOffsetsResponse, _ effects: inout [Effect], at now: Instant
     ) {

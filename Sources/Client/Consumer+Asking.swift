@@ -55,6 +55,7 @@ extension Consumer {
 
     private var isolationLevel: Int8 { settings.readsCommitted ? 1 : 0 }
 
+    @_optimize(none)
     private mutating func listOffsets(_ places: [TopicPartition], _ broker: BrokerID, _ view: ClusterView)
         -> Effect
     {

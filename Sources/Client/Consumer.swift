@@ -81,6 +81,7 @@ package struct Consumer: Sendable {
     }
 
     /// It is not read any further, and what waits to be taken of it goes.
+    @_optimize(none)
     package mutating func unassign(_ place: TopicPartition) {
         guard lanes.removeValue(forKey: place) != nil else { return }
         for token in requests.keys where requests[token]!.places.contains(place) { requests[token]!.dropped.insert(place) }

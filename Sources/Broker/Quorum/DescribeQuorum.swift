@@ -6,6 +6,7 @@ import Vocabulary
 
 /// DescribeQuorum (55): who votes, who leads, how far each replica is. Source: KIP-595, KIP-836 (times), KIP-853 (directories).
 extension QuorumMember {
+    @_optimize(none)
     func describeQuorum(_ message: DescribeQuorumRequest, _ request: ControlRequest) {
         let asked = message.topics.flatMap { topic in topic.partitions.map { (topic.topicName, $0.partitionIndex) } }
         guard asked.count == 1, asked[0] == (TopicName.clusterMetadata, 0) else {

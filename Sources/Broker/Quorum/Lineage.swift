@@ -21,6 +21,7 @@ struct Lineage {
     private(set) var isFinalized: Bool
 
     /// Also reads the entries after `image`: after a start, none is applied until there is a leader.
+    @_optimize(none)
     init(_ image: ClusterImage, _ replica: LogReplica) {
         let (raft, committed) = (replica.raft, replica.knownCommitted)
         var epochs = image.storageEpochs

@@ -138,6 +138,7 @@ extension LogReplica {
 
     // MARK: - Taking one in
 
+    @_optimize(none)
     func storeChunk(_ chunk: SnapshotChunk, _ bytes: [UInt8]?) {
         guard let bytes, bytes.count == chunk.count else { invariantFailed("the snapshot chunk's payload is missing or has the wrong size") }
         do {

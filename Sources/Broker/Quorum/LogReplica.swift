@@ -51,6 +51,7 @@ final class LogReplica {
     /// Messages that Raft did not believe.
     private var doubts = [Doubt: RepeatedLine]()
 
+    @_optimize(none)
     init(
         _ me: ReplicaKey, _ found: QuorumFound, _ storage: StorageGuard, _ settings: QuorumSettings, chance: SeededGenerator,
         turn: LoopTurn
@@ -193,6 +194,7 @@ final class LogReplica {
         stopAtFork(leader: key.id)
     }
 
+    @_optimize(none)
     func stopAtFork(leader: BrokerID) {
         stop(
             "Broker \(leader) leads the quorum but lacks metadata that this broker has below offset \(endOffset), so a voter's "
@@ -326,6 +328,7 @@ final class LogReplica {
         restart()
     }
 
+    @_optimize(none)
     func truncate(to end: Offset) {
         invariant(end >= committed, "truncating to \(end) would remove entries committed up to \(committed)")
         do throws(LogError) {

@@ -18,6 +18,7 @@ struct LostBrokers {
     mutating func lookSoon(at now: Instant) { nextLook = now }
 
     /// - Returns: what to dial.
+    @_optimize(none)
     mutating func look(for brokers: [(id: BrokerID, address: PeerAddress)], at now: Instant) -> [Dial] {
         nextLook = brokers.isEmpty ? nil : now.adding(milliseconds: Self.pauseMs)
         return brokers.map { id, address in
@@ -36,6 +37,7 @@ struct LostBrokers {
 
 extension ClusterImage {
     /// An address of a broker that no other has: at a load balancer's anybody may answer, or refuse.
+    @_optimize(none)
     func ownAddress(of broker: BrokerRegistration) -> PeerAddress? {
         let own = broker.endpoints.first { endpoint in
             !brokers.contains { id, other in

@@ -49,6 +49,7 @@ final class Office {
     /// The broker to unregister once `voterChange` has removed its vote.
     var unregistering: BrokerID?
 
+    @_optimize(none)
     init(_ config: BrokerConfig, clusterID: String, _ state: ClusterState, _ replica: LogReplica, turn: LoopTurn) {
         self.config = config
         self.clusterID = clusterID
@@ -70,6 +71,7 @@ final class Office {
         if term == nil, replica.isLeading { term = replica.term }
     }
 
+    @_optimize(none)
     private func end() {
         term = nil
         hasBegun = false

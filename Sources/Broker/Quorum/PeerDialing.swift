@@ -24,6 +24,7 @@ struct PeerDialing {
 
     /// These are to be reached from now on.
     /// - Parameter connection: the one that was dialed there and stands already.
+    @_optimize(none)
     mutating func setTargets(_ wanted: [PeerAddress], now: Instant, connection: (PeerAddress) -> UInt64?) {
         for address in targets.keys where !wanted.contains(address) { (targets[address], reasons[address]) = (nil, nil) }
         for address in wanted where targets[address] == nil {

@@ -52,6 +52,7 @@ final class PeerLinks {
     /// More voters than any quorum has: what a peer says makes us dial.
     private static let toldVotersMax = 32
 
+    @_optimize(none)
     init(_ me: ReplicaKey, clusterID: String, _ settings: QuorumSettings, chance: SeededGenerator, turn: LoopTurn) {
         self.me = me
         self.clusterID = clusterID
@@ -64,6 +65,7 @@ final class PeerLinks {
 
     /// Sets what is dialed: the other voters; as long as none is known, those of the configuration; and as long as no leader is known,
     /// those that others told of and those of the configuration too, since all voters may have moved.
+    @_optimize(none)
     func aim(at set: VoterSet, leader: ReplicaKey?) {
         let isAlone = set.voters.count == 1 && set.contains(me)
         var targets = set.voters.filter { $0.key.id != me.id }.map(PeerAddress.init)
@@ -184,6 +186,7 @@ final class PeerLinks {
     }
 
     /// - Returns: nil when the hello is refused, is our own, or is to be followed by one with details.
+    @_optimize(none)
     func greeted(_ link: PeerLink, _ hello: PeerHello, voters: VoterSet, _ lineage: Lineage) -> Greeting? {
         if let flaw = flaw(of: hello, link) {
             refuse(link, flaw, isLogged: refusedHellos.occurred(at: turn.now.instant) != nil)
@@ -235,6 +238,7 @@ final class PeerLinks {
         return link.key == nil || link.key == hello.key && hello.details != nil ? nil : "the peer repeated the handshake"
     }
 
+    @_optimize(none)
     private func sendHello(on link: PeerLink, _ voters: VoterSet, _ lineage: Lineage, isAskedForDetails: Bool = false) {
         let details = lineage.isFinalized || isAskedForDetails ? lineage.details : nil
         if !link.hasSentHello { link.needsDetails = details != nil }

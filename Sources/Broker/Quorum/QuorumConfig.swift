@@ -15,12 +15,14 @@ package struct QuorumConfig {
         self.init((try? coordination.data(Self.path, for: [.superuser]))?.data ?? [])
     }
 
+    @_optimize(none)
     init(_ data: [UInt8]) {
         let lines = String(decoding: data, as: UTF8.self).split(separator: "\n")
         observers = lines.compactMap { try? ServerLine($0) }.filter(\.isObserver)
         version = lines.last.flatMap { Int64($0.dropFirst("version=".count), radix: 16) } ?? 0
     }
 
+    @_optimize(none)
     static func text(_ voters: VoterSet, _ observers: [ServerLine], zxid: Int64) -> String {
         let members = voters.voters.map { "server.\($0.key.id)=\($0.host):\($0.port):participant" }
         let others = observers.filter { voters.voter($0.id) == nil }.map(\.text)

@@ -28,6 +28,7 @@ extension QuorumMember {
     ///
     /// - Throws: `unimplemented` for several at once, which would need joint consensus; `newConfigNoQuorum` for a
     ///   voter that is not there: only of a broker that has registered is the directory known.
+    @_optimize(none)
     package func voterChange(
         removing isRemoved: (BrokerID) -> Bool, adding lines: [ServerLine]
     ) throws(CoordinationError) -> QuorumQuestion? {

@@ -206,6 +206,7 @@ package final class QuorumMember {
         if key == replica.leader { leaderInReach() }
     }
 
+    @_optimize(none)
     private func stopIfOutvoted(_ conflict: Lineage.Conflict, by hello: PeerHello) {
         // A wiped or restored founder can elect itself, unaware that the quorum has grown.
         let isOutgrown = replica.voters.keys == [replica.me] && hello.voters.count > 1

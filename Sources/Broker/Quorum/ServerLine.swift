@@ -13,6 +13,7 @@ package struct ServerLine: Equatable {
     let text: String
 
     /// - Throws: `badArguments`, or for an id that is no number `marshallingError`, as ZooKeeper does.
+    @_optimize(none)
     package init(_ line: Substring) throws(CoordinationError) {
         let sides = line.split(separator: "=", maxSplits: 1)
         guard sides.count == 2 else { throw .badArguments }
@@ -37,6 +38,7 @@ package struct ServerLine: Equatable {
     }
 
     /// `host:a:b` or `[v6]:a:b`, where a client's place may be a port alone.
+    @_optimize(none)
     private static func parts(of text: Substring, hasHost: Bool = true) -> (host: String, rest: [Substring])? {
         guard text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else { return nil }
         var host = text.prefix { $0 != ":" }

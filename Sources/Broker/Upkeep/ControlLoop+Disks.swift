@@ -10,6 +10,7 @@ extension ControlLoop {
     /// A write, read or sync failed. A shortage of space or file descriptors is temporary; anything else takes the
     /// directory offline for good: the kernel may have dropped pages, so that going on would promise what is
     /// not there.
+    @_optimize(none)
     func failed(_ disk: BrokerDisk, _ error: DiskError) {
         if error.reason == .tooManyOpenFiles {
             guard let count = descriptorWarning.occurred(at: now.instant) else { return }

@@ -22,6 +22,7 @@ struct LogMoves {
 
 extension ControlLoop {
     /// AlterReplicaLogDirs (34). Source: KIP-113.
+    @_optimize(none)
     func alterLogDirs(_ request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
         var results = [ExactText: [AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult]]()
         for directory in request.dirs {
@@ -62,6 +63,7 @@ extension ControlLoop {
         return .none
     }
 
+    @_optimize(none)
     private func beginMove() {
         guard moves.current == nil, !moves.wanted.isEmpty else { return }
         // One whose topic has something done in the log directories has its turn later.

@@ -86,6 +86,7 @@ extension ControlLoop {
 
     /// An earlier attempt can still arrive on an old connection, and be granted once the follower is eligible. Proposing the ISR
     /// without the new members bumps the partition epoch, which rules that out. Until then they hold back the high watermark.
+    @_optimize(none)
     private func withdraw(_ proposals: [PartitionProposal]) {
         if proposals.isEmpty { return }
         let withdrawals = proposals.map { proposal in

@@ -29,6 +29,7 @@ extension ControlLoop {
     }
 
     /// Metadata of topics that are to be created on the way. Source: `auto.create.topics.enable`.
+    @_optimize(none)
     private func handleMetadata(_ message: MetadataRequest, _ request: ControlRequest) {
         let version = request.ticket.apiVersion
         let names = view(request.listener).namesToCreate(message, version: version)

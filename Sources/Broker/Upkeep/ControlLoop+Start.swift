@@ -85,6 +85,7 @@ extension ControlLoop {
     }
 
     /// The broker has a session and an epoch. The first time, everything comes up.
+    @_optimize(none)
     func joined(epoch: Int64, _ image: ClusterImage) {
         brokerEpoch = epoch
         self.image = image

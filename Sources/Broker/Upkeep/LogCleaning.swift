@@ -137,6 +137,7 @@ extension ControlLoop {
         }
     }
 
+    @_optimize(none)
     private var cleanerSettings: LogCleaning.Settings {
         LogCleaning.Settings(
             isEnabled: topicConfigs.isOn(ofBroker: "log.cleaner.enable"),
@@ -158,6 +159,7 @@ extension ControlLoop {
         }
     }
 
+    @_optimize(none)
     private func logNewlyBlocked(_ partitions: [Partition]) {
         for partition in partitions.filter({ !cleaner.wasBlocked($0.key) && $0.isLed }).prefix(20) {
             guard let state = image.partition(partition.topicID, partition.id.partition) else { continue }

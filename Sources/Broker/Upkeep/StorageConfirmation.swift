@@ -27,6 +27,7 @@ final class StorageConfirmation: Work {
         return directories.map { ($0.disk, errors[$0.disk.directoryID]) }
     }
 
+    @_optimize(none)
     func step() -> Bool {
         for (disk, directory) in directories {
             do throws(DiskError) {

@@ -10,6 +10,7 @@ struct Reconfiguration {
     /// `joining` is everybody.
     private let isWhole: Bool
 
+    @_optimize(none)
     init(_ request: ReconfigRequest) throws(CoordinationError) {
         isWhole = request.members != nil
         var (leaving, joining): (Set<BrokerID>, [ServerLine]) = ([], [])
@@ -34,6 +35,7 @@ struct Reconfiguration {
 
     var participants: [ServerLine] { joining.filter { !$0.isObserver } }
 
+    @_optimize(none)
     func observers(of before: [ServerLine]) -> [ServerLine] {
         let staying = before.filter { line in !isWhole && !leaving.contains(line.id) && !joining.contains { $0.id == line.id } }
         return (staying + joining.filter(\.isObserver)).sorted { $0.id < $1.id }

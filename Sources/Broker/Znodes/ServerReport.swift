@@ -100,6 +100,7 @@ struct ServerReport {
         return "Zookeeper version: \(Self.zooKeeperVersion), built on needletail\n" + countsText
     }
 
+    @_optimize(none)
     private var countsText: String {
         let latency = clients.statistics.latency
         return """
@@ -135,6 +136,7 @@ struct ServerReport {
         return text + ")"
     }
 
+    @_optimize(none)
     private var confText: String {
         var lines = [
             "dataDir=\(quorum.directory)", "tickTime=\(settings.tickMs)",
@@ -179,6 +181,7 @@ struct ServerReport {
         """
     }
 
+    @_optimize(none)
     private var monitorText: String {
         let latency = clients.statistics.latency
         var rows: [(String, String)] = [

@@ -27,6 +27,7 @@ extension ZooKeeperClient {
         outgoing = request.frame
     }
 
+    @_optimize(none)
     mutating func greeted(_ frame: RawSpan) throws(ClientError) {
         guard connection!.phase == .greeting else { throw .malformed("no request is in flight") }
         let response: ConnectResponse

@@ -76,6 +76,7 @@ extension Raft {
         return true
     }
 
+    @_optimize(none)
     private mutating func truncate(to end: Offset) {
         invariant(end >= committed, "truncating to \(end), below the commit offset \(committed)")
         log.truncate(to: end)

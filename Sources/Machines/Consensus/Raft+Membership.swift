@@ -34,6 +34,7 @@ extension Raft {
 
     /// The replicas are the voters, the one that becomes one, and whoever else is connected: observers, and who lost its
     /// vote, so that it learns of it. Whoever is new is asked at once how far it is.
+    @_optimize(none)
     mutating func gatherReplicas() {
         var wanted = connectedReplicas.union(voters.keys)
         if let learner { wanted.insert(learner.key) }

@@ -19,6 +19,7 @@ struct SnapshotProgress: Sendable {
 extension Raft {
     // MARK: Our own
 
+    @_optimize(none)
     mutating func snapshotTaken(_ id: SnapshotID, bytes: Int64, logStart: Offset) {
         invariant(id.end <= committed, "snapshot \(id) is after the commit offset \(committed)")
         invariant(logStart <= id.end, "the log starts at \(logStart), after its snapshot \(id)")
@@ -38,6 +39,7 @@ extension Raft {
     }
 
     /// The one that there was is damaged, or entries before its end are. Who is getting it begins again.
+    @_optimize(none)
     private mutating func remade(bytes: Int64, logStart: Offset) {
         snapshotBytes = bytes
         log.drop(below: logStart)

@@ -70,6 +70,7 @@ package struct Raft: Sendable {
     var effects: [RaftEffect] = []
 
     /// - Parameter seed: gives the election timeouts; replicas of one quorum must have different ones.
+    @_optimize(none)
     package init(config: RaftConfig, restored: RaftRestored, seed: UInt64, now: Instant) {
         let snapshot = restored.snapshot
         let start = restored.logStart

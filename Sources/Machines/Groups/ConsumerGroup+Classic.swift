@@ -106,6 +106,7 @@ extension ConsumerGroup {
     }
 
     /// False only for members that an earlier release admitted because their protocol names were equivalent.
+    @_optimize(none)
     var hasCommonClassicProtocol: Bool {
         let names = members.values.map { Set(($0.classic?.protocols ?? []).map(\.name.exact)) }
         return names.first?.contains { name in names.allSatisfy { $0.contains(name) } } ?? false
@@ -114,6 +115,7 @@ extension ConsumerGroup {
     // MARK: - From a classic group
 
     /// Nil: its members' metadata or assignments are not those of consumers.
+    @_optimize(none)
     convenience init?(upgrading classic: ClassicGroup, _ image: ClusterImage) {
         guard classic.usesConsumerProtocol else { return nil }
         self.init(classic.id, classic.desk)
@@ -169,6 +171,7 @@ extension ClassicGroup {
     }
 
     /// All of whose members speak the classic protocol.
+    @_optimize(none)
     convenience init(downgrading group: ConsumerGroup, _ image: ClusterImage) {
         self.init(group.id, group.desk)
         generation = group.epoch

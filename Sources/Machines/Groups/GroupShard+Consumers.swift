@@ -108,6 +108,7 @@ extension GroupShard {
 
     // MARK: - From one protocol to the other, while members are there
 
+    @_optimize(none)
     private func upgrade(_ classic: ClassicGroup) throws(GroupRefusal) -> ConsumerGroup {
         let policy = desk.settings.consumer.migration
         guard policy == .upgrade || policy == .bidirectional, let group = ConsumerGroup(upgrading: classic, image) else {

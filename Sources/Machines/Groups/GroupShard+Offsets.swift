@@ -202,6 +202,7 @@ extension GroupShard {
 
     // MARK: - Deleting
 
+    @_optimize(none)
     package func deleteOffsets(_ request: OffsetDeleteRequest) -> OffsetDeleteResponse {
         var answer = OffsetDeleteResponse()
         let (classic, consumers) = (groups[request.groupId], consumerGroups[request.groupId])
@@ -242,6 +243,7 @@ extension GroupShard {
         desk.records.append(CommittedOffset.tombstone(group, topic, partition))
     }
 
+    @_optimize(none)
     package func delete(_ id: String) -> ErrorCode {
         let (classic, consumers) = (groups[id], consumerGroups[id])
         guard classic != nil || consumers != nil else { return .groupIdNotFound }

@@ -94,6 +94,7 @@ extension ConfigDefinition {
         }
     }
 
+    @_optimize(none)
     private func validate(list value: String) throws(ConfigError) {
         let items = Self.list(value)
         if case .throttledReplicas = validator { return try validate(throttled: items, value) }

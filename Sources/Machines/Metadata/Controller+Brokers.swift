@@ -183,6 +183,7 @@ extension Controller {
         state.directory(on: broker.id).map(broker.holdsReplicas) == true
     }
 
+    @_optimize(none)
     private func checkDirectories(of new: NewBroker) throws(MetadataError) {
         if let directory = Self.repeated(new.directories).min() {
             throw MetadataError(

@@ -7,6 +7,7 @@ extension Controller {
     private static let valueBytesMax = Int(Int16.max)
 
     /// The configuration of a new topic, by name.
+    @_optimize(none)
     func checkTopicConfigs(
         _ configs: [(name: String, value: String?)]
     ) throws(MetadataError) -> [(name: String, value: String)] {
@@ -26,6 +27,7 @@ extension Controller {
         return values.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
+    @_optimize(none)
     func check(
         _ values: Values, changed: [String], of resource: ConfigResource
     ) throws(MetadataError) {
@@ -48,6 +50,7 @@ extension Controller {
         }
     }
 
+    @_optimize(none)
     private func check(topicValues values: Values) throws(MetadataError) {
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
             do throws(ConfigError) {
@@ -81,6 +84,7 @@ extension Controller {
         }
     }
 
+    @_optimize(none)
     private func check(
         brokerValues values: Values, changed: [String], of resource: ConfigResource
     ) throws(MetadataError) {
@@ -109,6 +113,7 @@ extension Controller {
         }
     }
 
+    @_optimize(none)
     private func check(groupValues values: Values) throws(MetadataError) {
         let configs = self.configs
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
@@ -128,6 +133,7 @@ extension Controller {
         }
     }
 
+    @_optimize(none)
     private func check(clientMetrics values: Values) throws(MetadataError) {
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
             guard ConfigCatalogue.clientMetrics[name] != nil else {

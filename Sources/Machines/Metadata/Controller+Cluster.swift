@@ -33,6 +33,7 @@ extension Controller {
             reply: .producerIDsAllocated(first: first, count: Self.producerIDsPerBlock))
     }
 
+    @_optimize(none)
     func updateFeatures(_ updates: [FeatureUpdate], validateOnly: Bool) throws(MetadataError) -> MetadataDecision {
         var records: [MetadataRecord] = []
         for update in updates {
@@ -62,6 +63,7 @@ extension Controller {
     }
 
     /// A level that every registered broker can work at (KIP-584).
+    @_optimize(none)
     func setFeature(_ name: String, _ level: Int16) throws(MetadataError) -> MetadataDecision {
         let refuse = { (why: String) in
             MetadataError(

@@ -5,6 +5,7 @@ import Vocabulary
 extension Controller {
     typealias Values = TreeDictionary<String, String>
 
+    @_optimize(none)
     func alterConfigs(_ changes: [ConfigReplacement], validateOnly: Bool) -> MetadataDecision {
         alter(changes, validateOnly: validateOnly, resource: \.resource) {
             change, image throws(MetadataError) in
@@ -20,6 +21,7 @@ extension Controller {
         }
     }
 
+    @_optimize(none)
     func incrementalAlterConfigs(_ changes: [ConfigAlteration], validateOnly: Bool) -> MetadataDecision {
         alter(changes, validateOnly: validateOnly, resource: \.resource) {
             change, image throws(MetadataError) in
@@ -38,6 +40,7 @@ extension Controller {
     // MARK: Both
 
     /// One result for each resource; the records for those that pass.
+    @_optimize(none)
     private func alter<Change>(
         _ changes: [Change], validateOnly: Bool, resource: (Change) -> ConfigResource,
         wanted: (Change, ClusterImage) throws(MetadataError) -> Values
@@ -66,6 +69,7 @@ extension Controller {
         return MetadataDecision(records: validateOnly ? [] : draft.records, reply: .configsAltered(results))
     }
 
+    @_optimize(none)
     private func checkExists(_ resource: ConfigResource) throws(MetadataError) {
         switch resource.kind {
         case .topic:
@@ -112,6 +116,7 @@ extension Controller {
     }
 
     /// The value after an operation; nil when it is gone.
+    @_optimize(none)
     private func applied(
         _ operation: ConfigAlteration.Operation, _ name: String, _ value: String?, to current: String?,
         of resource: ConfigResource, in image: ClusterImage

@@ -3,6 +3,7 @@ import Vocabulary
 
 // More partitions for a topic, and what all creation of partitions has in common.
 extension Controller {
+    @_optimize(none)
     func createPartitions(
         _ topics: [NewPartitions], validateOnly: Bool
     ) throws(MetadataError) -> MetadataDecision {

@@ -3,6 +3,7 @@ import Vocabulary
 
 // Creating and deleting topics. Codes and messages are Kafka's.
 extension Controller {
+    @_optimize(none)
     func createTopics(
         _ topics: [NewTopic], validateOnly: Bool, at now: Timestamp
     ) throws(MetadataError) -> MetadataDecision {
@@ -46,6 +47,7 @@ extension Controller {
         try createTopics(names.map(defaults), validateOnly: false, at: now)
     }
 
+    @_optimize(none)
     func deleteTopics(_ topics: [TopicReference]) throws(MetadataError) -> MetadataDecision {
         guard configs.isOn("delete.topic.enable") else {
             throw MetadataError(.topicDeletionDisabled, "Topic deletion is disabled.")
@@ -103,6 +105,7 @@ extension Controller {
         return result
     }
 
+    @_optimize(none)
     private func checkName(_ name: String, in image: ClusterImage) throws(MetadataError) {
         if let problem = TopicName.problem(name) { throw MetadataError(.invalidTopicException, problem) }
         if name == TopicName.clusterMetadata {
@@ -172,6 +175,7 @@ extension Controller {
     }
 
     /// What a topic made without being described looks like. Kafka's own topics have parameters of their own.
+    @_optimize(none)
     private func defaults(of name: String) -> NewTopic {
         guard let prefix = InternalTopic(named: name)?.propertyPrefix else { return NewTopic(name: name) }
         var values: [(name: String, value: String?)] = [

@@ -41,6 +41,7 @@ package struct InternalTopic: Sendable {
     /// Refuses a config change that could lose state.
     ///
     /// Unclean elections may be enabled explicitly, as a last resort. A nil value removes the config.
+    @_optimize(none)
     func checkChange(of config: String, to value: String?) throws(MetadataError) {
         guard let pinned = pinnedConfigs.first(where: { $0.name == config }) else { return }
         var settings = TopicSettings()

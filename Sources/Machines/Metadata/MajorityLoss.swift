@@ -14,6 +14,7 @@ package struct MajorityLoss {
     private static let leaderEpochSpread: UInt64 = 1_000_000
     private static let producerIDMargin: Int64 = 10_000_000
 
+    @_optimize(none)
     package init(_ old: ClusterImage, lost: [BrokerID]) {
         image = old
         for broker in old.brokersByID {

@@ -13,6 +13,7 @@ package enum DirectoryOwnership {
     }
 
     /// Whether a Needletail broker has run on the directory, as opposed to only formatting it.
+    @_optimize(none)
     package static func hasBeenUsed(_ disk: any Disk) throws(DiskError) -> Bool {
         try disk.list("").contains { entry in
             if !entry.isDirectory { return isOnlyOurs(entry) || entry.name == LogDirectory.cleanMarker }
@@ -29,6 +30,7 @@ package enum DirectoryOwnership {
                     .contains(entry.name))
     }
 
+    @_optimize(none)
     private static func kafkaEvidence(_ disk: any Disk) throws(DiskError) -> String? {
         let properties = String(decoding: try disk.readWhole(DirectoryIdentity.fileName) ?? [], as: UTF8.self)
             .split(whereSeparator: \.isNewline)

@@ -9,6 +9,7 @@ extension Log {
     /// nothing is changed then. With `checkpoints`, so is a missing or shortened segment (`SegmentCheck`).
     /// - Parameter topicID: compared with what `partition.metadata` says, which is written when it is missing; nil: it
     ///   is taken from there (zero when missing).
+    @_optimize(none)
     package static func open(
         disk: any Disk, checkpoints: Checkpoints? = nil, topicPartition: TopicPartition, topicID: TopicID?, config: LogConfig,
         start: RecoveryStart,

@@ -20,6 +20,7 @@ extension Log {
     ///
     /// Waits for the disk.
     /// - Returns: false when it is not the batch that belongs there, or there is no such place any more.
+    @_optimize(none)
     package func mend(_ damage: Damage, with bytes: [UInt8]) throws(LogError) -> Bool {
         guard let header = try? BatchHeader(bytes.span.bytes, at: 0), header.baseOffset == damage.offset.value,
             header.sizeInBytes <= bytes.count
@@ -70,6 +71,7 @@ extension Log {
     }
 
     /// How far a damaged log can have reached at most, so that one knows what may be missing once it is cut.
+    @_optimize(none)
     package static func endMax(
         disk: any Disk, topicPartition: TopicPartition, behind damage: Damage, now: Timestamp
     ) throws(DiskError) -> Offset {
@@ -89,6 +91,7 @@ extension Log {
     ///
     /// Only for a log whose records others have too, and will give back: what it may lack must be written down before. What was cut
     /// stays cut after a loss of power.
+    @_optimize(none)
     package static func cut(
         disk: any Disk, topicPartition: TopicPartition, at damage: Damage, now: Timestamp
     ) throws(DiskError) {

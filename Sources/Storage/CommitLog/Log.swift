@@ -96,6 +96,7 @@ package final class Log: @unchecked Sendable {
     /// Makes the directory and the first, empty segment. Nothing is synced yet: the first sync does it.
     ///
     /// - Throws: `.disk` with `.exists` when there is a log with records in it already.
+    @_optimize(none)
     package static func create(
         disk: any Disk, checkpoints: Checkpoints? = nil, topicPartition: TopicPartition, topicID: TopicID, config: LogConfig,
         startOffset: Offset = 0, now: Timestamp

@@ -17,6 +17,7 @@ struct JournalReference: Equatable {
         Array("version=1\njournal.id=\(id)\njournal.dir=\(directory)\njournal.in.log.dir=\(isInLogDirectory)\n".utf8)
     }
 
+    @_optimize(none)
     static func decode(_ bytes: [UInt8]) -> JournalReference? {
         guard let text = String(validating: bytes, as: UTF8.self) else { return nil }
         var properties: [Substring: Substring] = [:]
@@ -42,6 +43,7 @@ extension LogDirectory {
     ///   - repairs: other brokers have replicas, so a lost journal sets `hasUnreportedLoss` instead of throwing.
     /// - Returns: nil where there is none, also for want of room: each log's files are synced then.
     /// - Throws: `journalMissing` when records may be in a journal that is not there.
+    @_optimize(none)
     package func beginJournal(
         on place: any Disk, id: UUID128, settings: Journal.Settings?, repairs: Bool = false
     ) throws(LogDirectoryError) -> Journal? {
@@ -72,6 +74,7 @@ extension LogDirectory {
     }
 
     /// Replays the journal after a crash, and records any evidence of loss that a crash cannot explain.
+    @_optimize(none)
     private func recover(from place: any Disk, repairs: Bool) throws {
         let expected = try MarkerFile.expectedJournals(on: disk).first
         let reference: JournalReference?

@@ -107,6 +107,7 @@ package final class LogDirectory: Sendable {
     }
 
     /// Opens the directory, making `meta.properties` when it is missing; `identity.directoryID` is used only then.
+    @_optimize(none)
     package static func open(
         _ disk: any Disk, identity: DirectoryIdentity
     ) throws(LogDirectoryError) -> LogDirectory {

@@ -25,6 +25,7 @@ package struct MarkerFile: Sendable {
     /// The id shows whether a release that ignores markers has run since: every start draws a new one.
     static func expectsJournal(_ id: UUID128) -> MarkerFile { MarkerFile(name: "\(journalPrefix)\(id)") }
 
+    @_optimize(none)
     static func expectedJournals(on disk: any Disk) throws(DiskError) -> [UUID128] {
         try disk.list("").filter { $0.name.hasPrefix(journalPrefix) }
             .compactMap { UUID128(String($0.name.dropFirst(journalPrefix.count))) }

@@ -73,6 +73,7 @@ extension Recovery {
     }
 
     /// Takes segments away that stand behind the log's end.
+    @_optimize(none)
     mutating func dropSegments(from index: Int, _ reason: String?) throws {
         guard index < log.segments.count else { return }
         var dropped = 0

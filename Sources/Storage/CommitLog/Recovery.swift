@@ -27,6 +27,7 @@ struct Recovery {
         self.now = now
     }
 
+    @_optimize(none)
     mutating func run() throws {
         try handle(check?.missingSegment())
         try recordCompactions()
@@ -123,6 +124,7 @@ struct Recovery {
     }
 
     /// The rewritten segment was on the disk as a whole, and some of those that it replaces may be gone.
+    @_optimize(none)
     private mutating func finishCompaction(of range: Range<Offset>, _ bases: inout [Offset]) throws(DiskError) {
         for base in bases where range.contains(base) {
             for suffix in [".log", ".index", ".timeindex", ".txnindex"] { try disk.remove(LogPaths.file(log.directory, base, suffix)) }

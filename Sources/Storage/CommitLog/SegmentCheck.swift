@@ -46,6 +46,7 @@ struct SegmentCheck {
     }
 
     /// Looks at names only. Call before recovery removes any file.
+    @_optimize(none)
     func missingSegment() -> Loss? {
         let bases = Set(inventory.segments + inventory.swapped + inventory.compacted.map(\.lowerBound))
         guard let first = bases.min() else { return missingTail(after: startOffset, in: startOffset) }
@@ -75,6 +76,7 @@ struct SegmentCheck {
     }
 
     /// Call once the segments are open.
+    @_optimize(none)
     func shortenedSegment() throws(DiskError) -> Loss? {
         for (index, segment) in log.segments.enumerated() {
             let detail: String

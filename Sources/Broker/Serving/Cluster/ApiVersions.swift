@@ -27,6 +27,7 @@ extension DataLoop {
         reply(context, response)
     }
 
+    @_optimize(none)
     private func tellFeatures(in response: inout ApiVersionsResponse, version: Int16) {
         // Version 3 has no words for what begins with level 0 (KAFKA-17492).
         response.supportedFeatures = FeatureRange.served.filter { version >= 4 || $0.min > 0 }.map { range in

@@ -7,6 +7,7 @@ import Vocabulary
 
 /// DescribeProducers (61): who produces idempotently to a partition. Source: KIP-664.
 extension DataLoop {
+    @_optimize(none)
     func handleDescribeProducers(_ request: DescribeProducersRequest, _ context: RequestContext) {
         var response = DescribeProducersResponse()
         // Each partition once: it may have many producers.

@@ -72,6 +72,7 @@ extension DataLoop {
     }
 
     /// Versions 0 to 2 carry the message formats that Kafka 4 no longer takes: each partition is answered UNSUPPORTED_VERSION.
+    @_optimize(none)
     func handleOldProduce(
         _ frame: UnsafeMutableRawBufferPointer, _ context: RequestContext
     ) throws(WireError) {

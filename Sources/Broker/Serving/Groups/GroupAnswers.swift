@@ -119,6 +119,7 @@ extension DataLoop {
         hold(request, answer, touched)
     }
 
+    @_optimize(none)
     func delete(_ message: DeleteGroupsRequest, _ request: CoordinatorRequest) {
         var touched: [Rest] = []
         var answer = DeleteGroupsResponse()

@@ -19,6 +19,7 @@ enum GroupErrors {
         }
     }
 
+    @_optimize(none)
     static func answer(to message: any Message, _ error: ErrorCode, version: Int16) -> any Message {
         let code = error.rawValue
         switch message {

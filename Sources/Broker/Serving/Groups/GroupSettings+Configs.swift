@@ -3,6 +3,7 @@ import Metadata
 
 extension GroupSettings {
     /// As the broker's configuration says now.
+    @_optimize(none)
     init(_ configs: EffectiveConfigs) {
         self.init()
         func number(_ name: String, else fallback: Int64) -> Int64 {

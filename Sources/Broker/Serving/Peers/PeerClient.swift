@@ -189,6 +189,7 @@ struct PeerClient<Question> {
     }
 
     /// - Returns: false when nobody wants the connection any more.
+    @_optimize(none)
     mutating func connected(_ token: UInt64, _ connection: BrokerConnection, now: Instant) -> Bool {
         guard let lane = takeDialing(token) else { return false }
         owners[connection.id] = lane.name

@@ -6,6 +6,7 @@ import Wire
 /// How a refusal looks in each answer about transactions.
 enum TransactionErrors {
     /// - Returns: nil: the request is about something else.
+    @_optimize(none)
     static func answer(to message: any Message, _ error: ErrorCode, version: Int16) -> (any Message)? {
         switch message {
         case is InitProducerIdRequest: return InitProducerIdResponse(error)

@@ -6,6 +6,7 @@ import Vocabulary
 /// AlterConfigs (33), which replaces all of a resource's values, and IncrementalAlterConfigs (44), which
 /// changes the ones named. Source: KIP-133, KIP-339.
 extension ControlLoop {
+    @_optimize(none)
     func handleAlterConfigs(_ message: AlterConfigsRequest, _ request: ControlRequest) {
         var items = ConfigItems(node: broker.config.nodeID)
         var changes: [ConfigReplacement] = []
@@ -35,6 +36,7 @@ extension ControlLoop {
         }
     }
 
+    @_optimize(none)
     func handleIncrementalAlterConfigs(_ message: IncrementalAlterConfigsRequest, _ request: ControlRequest) {
         var items = ConfigItems(node: broker.config.nodeID)
         var changes: [ConfigAlteration] = []
@@ -71,6 +73,7 @@ extension ControlLoop {
     }
 
     /// - Parameter named: the resources, and which of their configurations get a value.
+    @_optimize(none)
     private func alter(
         _ command: MetadataCommand, _ named: [(resource: ConfigResource, configs: [String])], _ items: ConfigItems,
         _ answer: @escaping ([ConfigItems.Result]) -> Void
@@ -92,6 +95,7 @@ extension ControlLoop {
     }
 
     /// An answer without an error looks like a change that has come to pass.
+    @_optimize(none)
     private func noteWithoutEffect(_ configs: [String]) {
         let kept = configs.compactMap { ConfigCatalogue.broker[$0] }.filter { $0.effect != .now }.map(\.name)
         if kept.isEmpty { return }
@@ -154,6 +158,7 @@ private struct ConfigItems {
     }
 
     /// Log levels are set where the broker is started (KIP-412 sets them here).
+    @_optimize(none)
     mutating func refuseLevels(_ key: Key, _ levels: [(logger: String, level: String?)]) {
         guard isThisBroker(key) else { return }
         let known = ["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"]
@@ -171,6 +176,7 @@ private struct ConfigItems {
         refuse(key, .invalidRequest, "Log levels cannot be changed while the broker runs.")
     }
 
+    @_optimize(none)
     private mutating func isThisBroker(_ key: Key) -> Bool {
         guard let id = Int32(key.name) else {
             refuse(key, .invalidRequest, "Node id must be an integer, but it is: \(key.name)")

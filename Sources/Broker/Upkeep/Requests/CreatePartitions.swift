@@ -5,6 +5,7 @@ import Vocabulary
 
 /// CreatePartitions (37): more partitions for a topic, never fewer. Source: KIP-195.
 extension ControlLoop {
+    @_optimize(none)
     func handleCreatePartitions(_ message: CreatePartitionsRequest, _ request: ControlRequest) {
         let new = message.topics.map { topic in
             NewPartitions(

@@ -7,6 +7,7 @@ import Vocabulary
 /// CreateTopics (19). Source: KIP-4, KIP-464 (defaults), KIP-525 (configurations in the answer), KIP-516
 /// (ids).
 extension ControlLoop {
+    @_optimize(none)
     func handleCreateTopics(_ message: CreateTopicsRequest, _ request: ControlRequest) {
         let command = MetadataCommand.createTopics(
             message.topics.map(Self.newTopic), validateOnly: message.validateOnly)
@@ -22,6 +23,7 @@ extension ControlLoop {
         }
     }
 
+    @_optimize(none)
     private static func newTopic(_ topic: CreateTopicsRequest.CreatableTopic) -> NewTopic {
         NewTopic(
             name: topic.name, partitionCount: topic.numPartitions, replicationFactor: topic.replicationFactor,
@@ -29,6 +31,7 @@ extension ControlLoop {
             configs: topic.configs.map { ($0.name, $0.value) })
     }
 
+    @_optimize(none)
     private func results(
         _ created: [CreatedTopic], _ message: CreateTopicsRequest, tellsConfigs: Bool
     ) -> [CreateTopicsResponse.CreatableTopicResult] {

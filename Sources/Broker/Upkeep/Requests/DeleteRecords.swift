@@ -37,6 +37,7 @@ extension ControlLoop {
     }
 
     /// - Parameter stalled: partitions whose fsync did not complete in time. Nothing is deleted from them.
+    @_optimize(none)
     private func deleteRecords(_ request: DeleteRecordsRequest, _ asked: ControlRequest, stalled: Set<TopicPartition>) {
         let topology = broker.topology.current()
         var response = DeleteRecordsResponse()

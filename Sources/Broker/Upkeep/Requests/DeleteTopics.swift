@@ -5,6 +5,7 @@ import Vocabulary
 
 /// DeleteTopics (20), by name or, since version 6, by id. Source: KIP-4, KIP-516.
 extension ControlLoop {
+    @_optimize(none)
     func handleDeleteTopics(_ message: DeleteTopicsRequest, _ request: ControlRequest) {
         var results: [DeleteTopicsResponse.DeletableTopicResult] = []
         var wanted: [TopicReference] = []

@@ -6,6 +6,7 @@ import Vocabulary
 
 /// AlterPartitionReassignments (45), ListPartitionReassignments (46) and ElectLeaders (43). Source: KIP-455, KIP-460.
 extension ControlLoop {
+    @_optimize(none)
     func handleAlterReassignments(_ message: AlterPartitionReassignmentsRequest, _ request: ControlRequest) {
         let moves = message.topics.flatMap { topic in
             topic.partitions.map {

@@ -5,6 +5,7 @@ import Vocabulary
 
 /// UpdateFeatures (57): at which levels the cluster works. Source: KIP-584, KIP-1022 (one answer for all, from version 2 on).
 extension ControlLoop {
+    @_optimize(none)
     func handleUpdateFeatures(_ message: UpdateFeaturesRequest, _ request: ControlRequest) {
         let updates = message.featureUpdates.map { update in
             let allows = request.ticket.apiVersion == 0 ? update.allowDowngrade : update.upgradeType > 1

@@ -8,6 +8,7 @@ package enum PrometheusText {
     /// - Parameters:
     ///   - process: what only the host knows.
     ///   - partitions: those that this broker leads.
+    @_optimize(none)
     package static func render(_ metrics: Metrics, process: ProcessNumbers, partitions: [PartitionNumbers] = []) -> String {
         var text = ""
         let loops = metrics.byLoop
@@ -167,6 +168,7 @@ package enum PrometheusText {
         }
     }
 
+    @_optimize(none)
     private static func requests(_ text: inout String, _ loops: [LoopCounters]) {
         var histograms = ""
         for api in ServedAPIs.all {

@@ -10,6 +10,7 @@ struct DirectoryLock: ~Copyable {
     static let fileName = ".lock"
     private let descriptor: Int32
 
+    @_optimize(none)
     init(directory: String) throws(DiskError) {
         let path = "\(directory)/\(Self.fileName)"
         descriptor = nt_open(path, 1, 0)
@@ -36,6 +37,7 @@ struct DirectoryLock: ~Copyable {
         Glibc.close(descriptor)
     }
 
+    @_optimize(none)
     private static func owner(_ descriptor: Int32) -> Int? {
         withUnsafeTemporaryAllocation(byteCount: 32, alignment: 1) { buffer in
             let count = pread(descriptor, buffer.baseAddress, 32, 0)

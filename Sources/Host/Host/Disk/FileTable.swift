@@ -117,6 +117,7 @@ struct FileTable {
         foldersAtOrBelow(path).flatMap(\.slots.values).flatMap { chain(from: $0) }.compactMap { forget(Int($0)) }
     }
 
+    @_optimize(none)
     mutating func forgetAll() -> [Int32] {
         folders.values.flatMap(\.slots.values).flatMap { chain(from: $0) }.compactMap { forget(Int($0)) }
     }

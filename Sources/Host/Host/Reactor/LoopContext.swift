@@ -47,6 +47,7 @@ final class LoopContext: Sendable {
     /// Puts a message in its loop's mailbox.
     let post: @Sendable (Mail) -> Void
 
+    @_optimize(none)
     init(
         settings: ReactorSettings, limits: ConnectionLimits, disks: [any Disk], logger: Logger,
         observeSync: @escaping @Sendable (_ targets: Int, _ nanoseconds: Int64, _ failed: Bool) -> Void

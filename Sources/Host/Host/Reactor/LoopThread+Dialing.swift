@@ -25,6 +25,7 @@ extension LoopThread {
         }
     }
 
+    @_optimize(none)
     func resolved(_ number: UInt32, _ result: ResolverPool.Addresses) {
         // The name has moved, and its old address may belong to another broker by now.
         if let (key, address) = dials.takeUnconfirmed(number), case .success(let addresses) = result,
@@ -61,6 +62,7 @@ extension LoopThread {
     }
 
     /// The socket of a dial is connected, or will not be.
+    @_optimize(none)
     func dialEnded(_ number: UInt32) {
         guard let entry = dials[number], case .connecting(let descriptor, let address) = entry.stage else {
             return
@@ -119,6 +121,7 @@ extension LoopThread {
     }
 
     /// Begins to connect to the next address; each gets an equal share of the time that is left.
+    @_optimize(none)
     private func tryNextAddress(_ number: UInt32) {
         guard var entry = dials[number] else { return }
         defer { dials[number] = entry }

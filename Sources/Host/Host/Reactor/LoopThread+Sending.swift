@@ -202,6 +202,7 @@ extension LoopThread {
     }
 
     /// The answer promised bytes that are not there, or cannot be read: the connection cannot go on.
+    @_optimize(none)
     private func unreadable(_ connection: SocketConnection, _ region: FileRegion, _ error: DiskError?)
         -> Progress
     {

@@ -46,6 +46,7 @@ final class LoopThread<Logic: LoopLogic> {
     static var turnBytesMax: Int { 1 << 20 }
     static var sharedBytes: Int { 256 << 10 }
 
+    @_optimize(none)
     init(
         id: LoopID, context: LoopContext, mailbox: Mailbox<HostMessage<Logic.Message>>, logic: Logic,
         listeners: [OpenListener]
@@ -290,6 +291,7 @@ final class LoopThread<Logic: LoopLogic> {
 
     // MARK: - The end
 
+    @_optimize(none)
     private func beginToFinish(by deadline: Instant) {
         finishBy = deadline
         acceptor?.close()
@@ -316,6 +318,7 @@ final class LoopThread<Logic: LoopLogic> {
         return connections.count == 0 || now.instant >= finishBy
     }
 
+    @_optimize(none)
     private func finish() {
         for connection in connections.all { drop(connection) }
         settle()

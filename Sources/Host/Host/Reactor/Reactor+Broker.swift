@@ -49,6 +49,7 @@ extension Reactor {
 
     /// Calls `body` for each index below `count`, in some order, on that many threads; returns when all are
     /// done.
+    @_optimize(none)
     private static func inParallel(_ count: Int, threads: Int, _ body: @escaping @Sendable (Int) -> Void) {
         let next = Mutex(0)
         let chunk = max(1, min(64, count / (threads * 4)))

@@ -80,6 +80,7 @@ package final class ResolverPool: Sendable {
 
     /// If the result is `pending`, `done` is called once, on any thread, unless the pool is stopped first.
     /// Callers keep their own timer: `deadline` only lets the pool release the waiters of a hung lookup.
+    @_optimize(none)
     package func resolve(_ host: String, by deadline: Instant, done: @escaping @Sendable (Addresses) -> Void)
         -> Resolution
     {
@@ -139,6 +140,7 @@ package final class ResolverPool: Sendable {
         }
     }
 
+    @_optimize(none)
     private func complete(_ host: String, _ result: Addresses, startedAt start: Instant) {
         let now = SystemClock.instant()
         let milliseconds = (now - start) / 1_000_000
@@ -170,6 +172,7 @@ package final class ResolverPool: Sendable {
     }
 
     /// The system's resolver. Blocks.
+    @_optimize(none)
     package static func ask(_ host: String) -> Addresses {
         let width = 64
         let capacity = 16

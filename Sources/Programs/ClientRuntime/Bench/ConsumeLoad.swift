@@ -41,6 +41,7 @@ package final class ConsumeLoad: ClientMachine {
     private var measuredFrom = Instant(nanoseconds: 0)
     private var pausedUntil = Instant(nanoseconds: 0)
 
+    @_optimize(none)
     package init(_ plan: ConsumePlan, places: [TopicPartition], cluster settings: Cluster.Settings) {
         self.plan = plan
         self.places = places
@@ -106,6 +107,7 @@ package final class ConsumeLoad: ClientMachine {
 
     // MARK: Beginning and end
 
+    @_optimize(none)
     private func lookUp(at now: Instant) {
         guard !hasAsked, pausedUntil <= now, let leaders = leaders() else { return }
         hasAsked = true
@@ -130,6 +132,7 @@ package final class ConsumeLoad: ClientMachine {
         }
     }
 
+    @_optimize(none)
     private func found(_ response: ListOffsetsResponse, _ flight: Flight, at now: Instant) {
         for topic in response.topics {
             for part in topic.partitions {

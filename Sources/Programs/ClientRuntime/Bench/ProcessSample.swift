@@ -29,6 +29,7 @@ package struct ProcessSample {
         self.residentBytesMax = residentBytesMax
     }
 
+    @_optimize(none)
     private static func kilobytes(_ name: String, _ status: String) -> Int {
         guard let line = status.split(separator: "\n").first(where: { $0.hasPrefix(name) }) else { return 0 }
         return line.split(whereSeparator: { $0 == " " || $0 == "\t" }).dropFirst().first.flatMap { Int($0) }

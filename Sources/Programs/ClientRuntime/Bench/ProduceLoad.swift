@@ -110,6 +110,7 @@ package final class ProduceLoad: ProducingLoad {
 
     // MARK: Lanes
 
+    @_optimize(none)
     private func makeLanes() {
         let places = plan.topics.flatMap { name in
             (cluster.view.topics[name]?.partitions ?? []).indices.map {

@@ -19,6 +19,7 @@ package final class Socket {
 
     /// Starts connecting. The host is resolved here, which may block.
     /// - Throws: `SystemError` when there is no such host or no way to it.
+    @_optimize(none)
     package init(host: String, port: Int32) throws(SystemError) {
         self.host = host
         var hints = addrinfo()

@@ -32,6 +32,7 @@ package struct IndexDump {
     }
 
     /// Whole entries, without the zeros at the end that are only set aside.
+    @_optimize(none)
     private func entryCount(_ bytes: [UInt8], _ size: Int) -> Int {
         if bytes.count % size != 0 { dump.problem(path, "the size of \(bytes.count) bytes is not a multiple of \(size)") }
         var count = bytes.count / size
@@ -119,6 +120,7 @@ package struct IndexDump {
         }
     }
 
+    @_optimize(none)
     private func aborted(_ bytes: [UInt8]) {
         for index in 0..<entryCount(bytes, 34) {
             let at = index * 34
