@@ -99,6 +99,9 @@ extension Office {
             if voter.key == replica.me { return holdUntilProved(asker, .quorum(.done)) }
             target = voter.key
         }
+        guard replica.voters.voters.count > 1 else {
+            return holdUntilProved(asker, .quorum(.refused(.invalidRequest, "The quorum has no other voter.")))
+        }
         guard transfer == nil else {
             return holdUntilProved(asker, .quorum(.refused(.requestTimedOut, "A leadership transfer is already in progress.")))
         }

@@ -14,6 +14,7 @@ struct QuorumRequests {
     static let waitingBytesMax = 64 << 20
 
     var commandBytes = 0
+    var transfers = PendingTransfers()
     /// Operators who wait for the snapshot in the making, and for one that begins after it.
     var snapshotWishes: [UInt64] = []
     var nextSnapshotWishes: [UInt64] = []
@@ -27,6 +28,7 @@ extension QuorumMember {
         case .join(let broker): membership.join(broker)
         case .leave: membership.leave()
         case .admin(let id, .transferLeadership(let target)):
+            requests.transfers.begin(id, from: replica.leader?.id, to: target)
             questions.ask(.quorum(.transferLeadership(to: target)), for: .admin(id: id))
         case .admin(let id, .snapshot): wishSnapshot(id)
         case .diskFailed(let why): replica.fail(why)
@@ -62,10 +64,12 @@ extension QuorumMember {
     // MARK: - Operators
 
     func wishEnded(_ id: UInt64, _ outcome: PeerAnswer.Outcome) {
-        switch outcome {
-        case .quorum(.done): tell(.adminEnded(id: id, .success("Done.")))
-        case .quorum(.refused(_, let message)): tell(.adminEnded(id: id, .failure(AdminRefusal(message))))
-        default: tell(.adminEnded(id: id, .failure(AdminRefusal(QuorumNews.noLeader.message))))
+        if let result = requests.transfers.end(id, outcome, at: turn.now.instant) { tell(.adminEnded(id: id, result)) }
+    }
+
+    func reportAbandonedTransfers() {
+        while let (id, result) = requests.transfers.takeResult(leader: replica.leader?.id, at: turn.now.instant) {
+            tell(.adminEnded(id: id, result))
         }
     }
 

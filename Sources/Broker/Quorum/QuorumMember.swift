@@ -72,6 +72,7 @@ package final class QuorumMember {
         membership.advance()
         let isBusy = replica.keepSnapshots(of: state)
         settle()
+        reportAbandonedTransfers()
         let hasQuorum = hasLeader && !isUnheard && replica.failure == nil
         let isCatchingUp = replica.raft.trust != .verified || state.applied < resumedAt || membership.isMovingVote
         shared.publish(hasQuorum: hasQuorum, isCatchingUp: isCatchingUp)
@@ -83,7 +84,7 @@ package final class QuorumMember {
         let asReplica = replica.nextWake
         // One that takes no part has nothing to be in time for but its connections.
         let asMember = asReplica == nil ? nil : min(membership.nextWake, watch.nextWarning ?? .distantFuture)
-        return [asReplica, asMember, office.nextWake, links.nextDial, office.isServing ? lostBrokers.nextLook : nil, questions.nextExpiry].compactMap { $0 }.min()
+        return [asReplica, asMember, office.nextWake, links.nextDial, office.isServing ? lostBrokers.nextLook : nil, questions.nextExpiry, requests.transfers.nextDeadline].compactMap { $0 }.min()
     }
 
     /// The leader has no connection to some: their processes may be gone.

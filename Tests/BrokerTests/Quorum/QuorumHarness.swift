@@ -16,6 +16,7 @@ final class QuorumHarness {
 
     let disks = (0..<3).map { _ in SimulatedDisk() }
     var paused: Int?
+    private(set) var adminResults: [AdminDesk.Outcome] = []
     var settings = QuorumSettings()
     let voters = (Int32(0)..<3).map {
         QuorumVoter(
@@ -100,6 +101,7 @@ final class QuorumHarness {
                 let near: Socket = (broker, dialed)
                 let far: Socket = (Int(dial.port), peer.open(listener: "CONTROLLER", peer: "b", now: now))
                 streams += [(near, far), (far, near)]
+            case .post(.control(.quorum(.adminEnded(_, let result)))): adminResults.append(result)
             default: break
             }
         }
