@@ -6,6 +6,10 @@ struct SettingsInputTests {
         try BrokerSettings(Properties(parsing: text, source: "f"))
     }
 
+    private func problem(_ text: String) -> String {
+        #expect(throws: SettingsProblems.self) { try load(text) }?.description ?? ""
+    }
+
     @Test(arguments: ["\n", "\r\n", "\r"])
     func `every kind of line end gives the same properties`(end: String) {
         let text = ["# comment", "a=1,\\", "  2", "b=3", ""].joined(separator: end)
@@ -16,6 +20,37 @@ struct SettingsInputTests {
 
     @Test func `a stray CR does not end a comment`() {
         #expect(Properties(parsing: "# one\rtwo\na=1\n", source: "f").text == "a=1\n")
+    }
+
+    @Test(arguments: ["# one\rnode.id=2\r\nnum.partitions=3\n", "broker.rack=a\rnode.id=2\nnum.partitions=3"])
+    func `a property that mixed line ends would hide is an error`(text: String) {
+        #expect(problem(text) == "f:1: the file mixes CR and LF line ends; convert them to LF")
+    }
+
+    @Test(arguments: [[0xFF, 0xFE, 0x61, 0], [0xFE, 0xFF, 0, 0x61], [0x61, 0, 0x3D, 0]] as [[UInt8]])
+    func `UTF-16 is refused by name`(bytes: [UInt8]) {
+        #expect(
+            problem(String(decoding: bytes, as: UTF8.self)) == "f: the file is not UTF-8; save it as UTF-8")
+    }
+
+    @Test(arguments: [
+        "node.id=5\u{A0}", "node.id=2\u{C}", "node.id=2\r\r\n\n", "broker.id=\u{A0}5", "broker.id=-1",
+    ])
+    func `a node id is never replaced by another`(text: String) {
+        #expect(problem(text).contains("node.id"))
+    }
+
+    @Test(arguments: [
+        "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nhunter2A\nhunter2B=", "ssl.key.password=\nhunter2",
+        "ssl.key.password\u{A0}hunter2", "ssl.key.password\u{FF1D}hunter2",
+        "num.partitions=3\\\nssl.key.password=hunter2",
+    ])
+    func `a malformed line does not print a secret`(text: String) {
+        #expect(problem(text).hasPrefix("f:") && !problem(text).contains("hunter2"))
+    }
+
+    @Test func `a comment after a value is pointed out`() {
+        #expect(problem("log.retention.hours=24 # one day").hasSuffix("a comment needs its own line"))
     }
 
     @Test func `escaped surrogates must form a pair`() {

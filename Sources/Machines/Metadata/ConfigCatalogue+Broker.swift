@@ -7,7 +7,7 @@ extension ConfigCatalogue {
         add(
             "node.id", .int, "1", .atLeast(0), .high,
             does: "Unique id of this broker. It must match the id recorded in the log directories.")
-        add("broker.id", .int, nil, .atLeast(-1), .high, does: "Older name of node.id, used only if node.id is not set.")
+        add("broker.id", .int, nil, .atLeast(-1), .high, does: "Older name of node.id, used only if node.id is not set. It must then be 0 or higher.")
         add(
             "cluster.id", .string, nil, .nonEmpty, .medium,
             does: "Id for a new cluster; random if unset. Log directories of another cluster are refused. Needletail only.")

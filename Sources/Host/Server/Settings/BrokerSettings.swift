@@ -42,7 +42,7 @@ package struct BrokerSettings: Sendable {
     package init(_ properties: Properties) throws(SettingsProblems) {
         var reader = SettingsReader(properties)
         reader.checkAll()
-        nodeID = reader.nodeID
+        nodeID = reader.nodeID()
         clusterID = reader.text("cluster.id")
         let all = reader.listeners("listeners") ?? []
         let told = reader.listeners("advertised.listeners") ?? all
@@ -149,7 +149,7 @@ package struct BrokerSettings: Sendable {
                     "listeners", "\(listener.name) has no protocol in listener.security.protocol.map\(hint)")
             } else if known != "PLAINTEXT" {
                 reader.add(
-                    "listeners", "\(listener.name) uses \(known!), which is not supported; use PLAINTEXT")
+                    "listeners", "listener \(listener.name) has the security protocol \(known!), which is not supported; use PLAINTEXT")
             }
         }
         for listener in told

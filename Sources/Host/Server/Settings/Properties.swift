@@ -17,6 +17,15 @@ package struct Properties: Sendable {
 
     /// - Parameter source: the file's name, for messages.
     package init(parsing text: String, source: String) {
+        if text.utf8.prefix(4).contains(0) || text.hasPrefix("\u{FFFD}\u{FFFD}") {
+            problems.append(SettingsProblem(place: source, message: "the file is not UTF-8; save it as UTF-8"))
+            return
+        }
+        if let number = Self.lineWithMixedEnds(text) {
+            problems.append(
+                SettingsProblem(place: "\(source):\(number)", message: "the file mixes CR and LF line ends; convert them to LF"))
+            return
+        }
         for (line, number) in Self.logicalLines(text) {
             let place = "\(source):\(number)"
             switch Self.split(line) {
@@ -44,7 +53,7 @@ package struct Properties: Sendable {
 
     /// The name that `text` starts with. The rest may be a secret, even after a misspelled name or a wrong separator.
     static func withoutValue(_ text: String) -> String {
-        String(trimmed(text[...]).prefix { $0 != "=" && $0 != ":" && $0 != " " && $0 != "\t" })
+        String(trimmed(text[...]).prefix { !$0.isWhitespace && !"=:\u{FF1D}\u{FF1A}".contains($0) })
     }
 
     package mutating func setDefault(_ name: String, _ value: String) {
@@ -64,6 +73,17 @@ package struct Properties: Sendable {
     }
 
     // MARK: - The notation
+
+    /// The first LF-terminated line in which a CR is followed by an assignment, which would be lost.
+    private static func lineWithMixedEnds(_ text: String) -> Int? {
+        guard text.unicodeScalars.dropLast().contains("\n") else { return nil }
+        return text.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false).firstIndex { line in
+            line.split(separator: "\r").dropFirst().contains { rest in
+                let first = rest.first { !isBlank($0) }
+                return first != "#" && first != "!" && rest.contains("=")
+            }
+        }.map { $0 + 1 }
+    }
 
     /// Lines joined where a backslash continues them, without comments and empty ones.
     private static func logicalLines(_ text: String) -> [(Substring.UnicodeScalarView, Int)] {

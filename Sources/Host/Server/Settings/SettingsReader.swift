@@ -19,19 +19,32 @@ struct SettingsReader {
 
     /// Every property against the catalogue: unknown names, and values of a wrong type or out of range.
     mutating func checkAll() {
+        var secret: String?
         for property in properties.properties {
             do throws(ConfigError) {
                 guard let definition = ConfigCatalogue.broker[property.name] else {
                     problems.append(
-                        SettingsProblem(place: property.place, message: Self.unknown(property.name)))
+                        SettingsProblem(place: property.place, message: Self.unknown(property.name, after: secret)))
                     continue
                 }
+                secret = definition.type == .password ? property.name : nil
                 try definition.validate(property.value)
             } catch {
                 bad.insert(property.name)
-                problems.append(SettingsProblem(place: property.place, message: error.message))
+                problems.append(SettingsProblem(place: property.place, message: Self.invalid(property, error)))
             }
         }
+    }
+
+    private static func invalid(_ property: Properties.Property, _ error: ConfigError) -> String {
+        if property.value.drop(while: { $0 != " " && $0 != "\t" }).contains("#") {
+            return "invalid value for '\(property.name)'; a comment needs its own line"
+        }
+        // A stray backslash appends the next line, which may hold a secret.
+        if property.value.contains("=") {
+            return "invalid value for '\(property.name)'; check for a stray backslash at the end of the line"
+        }
+        return error.message
     }
 
     /// The value in force: the operator's, or the default. Nil also where the operator's is bad.
@@ -41,9 +54,18 @@ struct SettingsReader {
     }
 
     /// Not trimmed like other numbers: an id next to a no-break space is recorded as 0 in existing log directories.
-    var nodeID: Int32 {
+    mutating func nodeID() -> Int32 {
         let name = properties["node.id"] == nil && properties["broker.id"] != nil ? "broker.id" : "node.id"
-        return Int32(text(name) ?? "") ?? 0
+        if bad.contains(name) { return 0 }
+        guard let id = Int32(text(name) ?? "") else {
+            add(
+                name,
+                "remove the invisible character next to the number; "
+                    + "if the log directories are already formatted, use the node.id in their meta.properties")
+            return 0
+        }
+        if id < 0 { add(name, "ids are not generated; set node.id to 0 or higher") }
+        return max(id, 0)
     }
 
     func int(_ name: String) -> Int { Int(ConfigDefinition.trimmed(text(name) ?? "")) ?? 0 }
@@ -105,7 +127,8 @@ struct SettingsReader {
 
     // MARK: - Suggestions
 
-    private static func unknown(_ name: String) -> String {
+    /// - Parameter secret: the last known property, if it holds a secret. `name` may then be a line of its value.
+    private static func unknown(_ name: String, after secret: String?) -> String {
         let shown = Properties.withoutValue(name)
         if shown != name { return "expected '=' after '\(shown)'" }
         if let topic = ConfigCatalogue.topic[name] {
@@ -119,6 +142,9 @@ struct SettingsReader {
             .map { (name: $0, distance: distance(name, $0)) }
             .filter { $0.distance <= max(2, name.count / 5) }
             .min { $0.distance < $1.distance }
+        if near == nil, let secret {
+            return "unknown property; if this line belongs to '\(secret)', end the previous line with a backslash"
+        }
         return "unknown property '\(name)'" + (near.map { "; did you mean '\($0.name)'?" } ?? "")
     }
 
