@@ -131,6 +131,13 @@ import Testing
         #expect(last == UInt8(ascii: "."))
     }
 
+    @Test func `a target may be an absolute URL`() throws {
+        let server = try Server()
+        defer { server.stop() }
+        let client = try server.connect("GET http://127.0.0.1/ready?a=b HTTP/1.0\r\n\r\n")
+        #expect(try responses(client).first?.hasSuffix("\r\n\r\n/ready") == true)
+    }
+
     @Test func `an idle connection is closed`() throws {
         let server = try Server(idleMs: 50)
         defer { server.stop() }

@@ -91,7 +91,10 @@ final class HTTPResponder {
         }
         let target = String(cString: request.pointee.uri)
         let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
-        let path = String(parts[0].prefix { $0 != "#" })
+        // A target may also be an absolute URL (RFC 9112, section 3.2.2).
+        let isURL = evhttp_uri_get_scheme(request.pointee.uri_elems) != nil
+        let urlPath = isURL ? evhttp_uri_get_path(request.pointee.uri_elems) : nil
+        let path = urlPath.map { String(cString: $0) } ?? String(parts[0].prefix { $0 != "#" })
         return HTTPServer.Request(isPost: isPost, path: path, query: parts.count > 1 ? String(parts[1]) : "")
     }
 
