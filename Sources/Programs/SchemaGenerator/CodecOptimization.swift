@@ -1,5 +1,5 @@
 /// Chooses how a message's decoder and encoder are compiled. Both are sequences of calls into `Wire`, so optimizing
-/// them mostly means specializing its array functions for each struct. Only frequent messages repay that build time.
+/// them mostly means specializing its array functions for each struct. Only frequent and large messages repay that.
 enum CodecOptimization {
     /// Name prefixes of the messages that producers and consumers cause in steady state.
     private static let frequent: [String] = [
@@ -8,7 +8,12 @@ enum CodecOptimization {
         "TxnOffsetCommit", "TransactionLog",
     ]
 
+    /// Responses that monitoring tools request for all topics at once, and that an event loop encodes.
+    private static let large: [String] = [
+        "DescribeConfigsResponse", "DescribeLogDirsResponse", "DescribeTopicPartitionsResponse",
+    ]
+
     static func attribute(forMessage name: String) -> String {
-        frequent.contains(where: name.hasPrefix) ? "@inline(never)" : "@_optimize(none)"
+        (frequent + large).contains(where: name.hasPrefix) ? "@inline(never)" : "@_optimize(none)"
     }
 }

@@ -117,7 +117,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 4
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeConfigsResponse.throttleTimeMs")
@@ -127,7 +127,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 4
         var size: Int = 4
@@ -138,7 +138,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 4
         writeInt32(self.throttleTimeMs, out, &at)
@@ -160,7 +160,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.name = try readString(frame, &at, flexible: flexible, "DescribeConfigsResponse.results.configs.name")
@@ -182,7 +182,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 2
@@ -204,7 +204,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.name, out, &at, flexible: flexible)
@@ -236,7 +236,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.errorCode = try readInt16(frame, &at, "DescribeConfigsResponse.results.errorCode")
@@ -249,7 +249,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 3
@@ -262,7 +262,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeInt16(self.errorCode, out, &at)
@@ -283,7 +283,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 4
             self.name = try readString(frame, &at, flexible: flexible, "DescribeConfigsResponse.results.configs.synonyms.name")
@@ -294,7 +294,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 4
             var size: Int = 1
@@ -306,7 +306,7 @@ package struct DescribeConfigsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 4
             writeString(self.name, out, &at, flexible: flexible)

@@ -93,7 +93,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeLogDirsResponse.throttleTimeMs")
@@ -106,7 +106,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
         }
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         let flexible: Bool = version >= 2
         var size: Int = 4
@@ -120,7 +120,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         let flexible: Bool = version >= 2
         writeInt32(self.throttleTimeMs, out, &at)
@@ -141,7 +141,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.partitionIndex = try readInt32(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.partitionIndex")
@@ -153,7 +153,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 21
@@ -163,7 +163,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt32(self.partitionIndex, out, &at)
@@ -186,7 +186,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "DescribeLogDirsResponse.results.errorCode")
@@ -204,7 +204,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 2
@@ -222,7 +222,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeInt16(self.errorCode, out, &at)
@@ -247,7 +247,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.name = try readString(frame, &at, flexible: flexible, "DescribeLogDirsResponse.results.topics.name")
@@ -257,7 +257,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             }
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             let flexible: Bool = version >= 2
             var size: Int = 0
@@ -269,7 +269,7 @@ package struct DescribeLogDirsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             let flexible: Bool = version >= 2
             writeString(self.name, out, &at, flexible: flexible)

@@ -105,7 +105,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeTopicPartitionsResponse.throttleTimeMs")
         self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 26, "DescribeTopicPartitionsResponse.topics")
@@ -113,7 +113,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
         try skipTags(frame, &at, "DescribeTopicPartitionsResponse")
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 5
         size += arraySize(self.topics, version: version, flexible: true)
@@ -121,7 +121,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
@@ -135,21 +135,21 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicName = try readString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.nextCursor.topicName")
             self.partitionIndex = try readInt32(frame, &at, "DescribeTopicPartitionsResponse.nextCursor.partitionIndex")
             try skipTags(frame, &at, "DescribeTopicPartitionsResponse.nextCursor")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += stringSize(self.topicName, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeString(self.topicName, out, &at, flexible: true)
             writeInt32(self.partitionIndex, out, &at)
@@ -170,7 +170,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions.errorCode")
             self.partitionIndex = try readInt32(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions.partitionIndex")
@@ -184,7 +184,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeTopicPartitionsResponse.topics.partitions")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 15
             size += integersSize(self.replicaNodes, flexible: true)
@@ -195,7 +195,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeInt32(self.partitionIndex, out, &at)
@@ -220,7 +220,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.errorCode = try readInt16(frame, &at, "DescribeTopicPartitionsResponse.topics.errorCode")
             self.name = try readNullableString(frame, &at, flexible: true, "DescribeTopicPartitionsResponse.topics.name")
@@ -231,7 +231,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             try skipTags(frame, &at, "DescribeTopicPartitionsResponse.topics")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 24
             size += nullableStringSize(self.name, flexible: true)
@@ -239,7 +239,7 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.name, out, &at, flexible: true)
