@@ -20,7 +20,7 @@ enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: 
 enum Optimization {
     /// For code that runs per record, batch or request.
     case speed
-    /// For the control plane.
+    /// For the control plane, and for code whose time goes into fsyncs and round trips.
     case size
     /// For code that runs once per command.
     case off
@@ -28,7 +28,8 @@ enum Optimization {
     var flags: [String] {
         switch self {
         case .speed: []
-        case .size: ["-Osize"]
+        // These loop passes take a sixteenth of the compile time, and such code has no tight loops.
+        case .size: ["-Osize", "-Xllvm", "-sil-disable-pass=loop-invariant-code-motion,bcopts,arc-sequence-opts,loop-rotate,loop-unroll"]
         case .off: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
     }
@@ -60,7 +61,7 @@ let modules: [Module] = [
     Module(layer: .protocols, name: "CSnappy", kind: .system(pkgConfig: "snappy", apt: "libsnappy-dev")),
     Module(layer: .protocols, name: "Wire", uses: ["Vocabulary"]),
     Module(layer: .protocols, name: "ZooKeeper", uses: ["Vocabulary", "Wire"]),
-    Module(layer: .protocols, name: "Messages", uses: ["Vocabulary", "Wire"], exclude: ["Schemas"]),
+    Module(layer: .protocols, name: "Messages", optimization: .size, uses: ["Vocabulary", "Wire"], exclude: ["Schemas"]),
     Module(layer: .protocols, name: "UnusedMessages", optimization: .off, uses: ["Vocabulary", "Wire", "Messages"]),
     Module(layer: .protocols, name: "Records", uses: ["Vocabulary", "Wire", "CChecksums", "CZlib", "CLZ4", "CZstd", "CSnappy"]),
 
@@ -68,23 +69,23 @@ let modules: [Module] = [
     Module(layer: .storage, name: "Journal", uses: ["Vocabulary", "Records", "Ports"]),
     Module(layer: .storage, name: "CommitLog", uses: ["Vocabulary", "CChecksums", "Wire", "Records", "Ports", "Journal"]),
 
-    Module(layer: .machines, name: "Consensus", uses: ["Vocabulary"]),
-    Module(layer: .machines, name: "Coordination", uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "Consensus", optimization: .size, uses: ["Vocabulary"]),
+    Module(layer: .machines, name: "Coordination", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
     Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "CRegex"], packages: ["HeapModule"]),
-    Module(layer: .machines, name: "Groups", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
-    Module(layer: .machines, name: "Transactions", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
-    Module(layer: .client, name: "Client", uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper"]),
+    Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper"]),
 
     Module(layer: .broker, name: "Partitions", uses: ["Vocabulary", "Metadata", "Ports", "Records", "Journal", "CommitLog"],
          packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Loops", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Ports", "CommitLog", "Partitions"]),
-    Module(layer: .broker, name: "Quorum", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
+    Module(layer: .broker, name: "Quorum", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
                                 "CommitLog", "Partitions", "Loops"],
-         packages: ["HashTreeCollections", "DequeModule"]),
-    Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
+         packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "Znodes", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
          packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Serving", uses: ["Vocabulary", "Metadata", "Coordinators", "Groups", "Transactions", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Client", "Partitions",
                                  "Loops"],
@@ -156,8 +157,7 @@ let data = [
 let products: [String: (package: String, dependency: Package.Dependency)] = {
     let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
     return [
-        "HashTreeCollections": ("swift-collections", collections), "DequeModule": ("swift-collections", collections),
-        "HeapModule": ("swift-collections", collections),
+        "HashTreeCollections": ("swift-collections", collections), "HeapModule": ("swift-collections", collections),
         "Logging": ("swift-log", .package(url: "https://github.com/apple/swift-log", from: "1.16.2")),
         "ArgumentParser": (
             "swift-argument-parser",

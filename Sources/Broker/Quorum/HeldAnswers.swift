@@ -1,4 +1,3 @@
-import DequeModule
 import Vocabulary
 
 /// Answers that the leader has ready and may not give yet.
@@ -11,7 +10,7 @@ struct HeldAnswers {
     }
 
     /// Until what they rest on is applied, in the order of their indexes.
-    private var untilApplied: Deque<Held> = []
+    private var untilApplied = Queue<Held>()
     /// Until it is proved that this leader still is one, by the proof's number.
     private var untilProved = [UInt64: Held]()
     private var nextProof: UInt64 = 1
@@ -19,8 +18,7 @@ struct HeldAnswers {
     mutating func holdUntilApplied(_ held: Held) { untilApplied.append(held) }
 
     mutating func takeApplied(below applied: Offset) -> Held? {
-        guard let first = untilApplied.first, first.index <= applied else { return nil }
-        return untilApplied.removeFirst()
+        untilApplied.popFirst { $0.index <= applied }
     }
 
     /// - Returns: the number of the proof that it waits for.
@@ -34,7 +32,7 @@ struct HeldAnswers {
 
     /// Those that this leader will never give.
     mutating func takeAll() -> [Held] {
-        defer { (untilApplied, untilProved) = ([], [:]) }
-        return untilApplied + untilProved.sorted { $0.key < $1.key }.map(\.value)
+        defer { (untilApplied, untilProved) = (Queue(), [:]) }
+        return untilApplied.elements + untilProved.sorted { $0.key < $1.key }.map(\.value)
     }
 }

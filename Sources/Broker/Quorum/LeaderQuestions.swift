@@ -1,5 +1,4 @@
 import Consensus
-import DequeModule
 import Loops
 import Vocabulary
 
@@ -29,7 +28,7 @@ final class LeaderQuestions {
     private var unsent: [Kept] = []
     /// Answered, and what they rest on is not applied yet. Mostly in order.
     private var early: [(asker: Asker, answer: PeerAnswer)] = []
-    private var ready: Deque<(asker: Asker, answer: PeerAnswer)> = []
+    private var ready = Queue<(asker: Asker, answer: PeerAnswer)>()
 
     /// How long a question waits for a leader to be known.
     private static let keptMs: Int64 = 5000
@@ -142,7 +141,7 @@ final class LeaderQuestions {
     /// More is applied: answers may have waited for that.
     func stateMoved() {
         guard early.contains(where: { $0.answer.index <= state.applied }) else { return }
-        ready += early.filter { $0.answer.index <= state.applied }
+        for entry in early where entry.answer.index <= state.applied { ready.append(entry) }
         early.removeAll { $0.answer.index <= state.applied }
     }
 

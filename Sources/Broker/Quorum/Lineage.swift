@@ -1,5 +1,4 @@
 import Consensus
-import DequeModule
 import Metadata
 import Vocabulary
 
@@ -34,7 +33,7 @@ struct Lineage {
             details.isLeader = replica.isLeading && details.committed.term == raft.term
         }
         details.terms = replica.committedTerms
-        for logged in replica.pending {
+        for logged in replica.pending.elements {
             details.terms.append(logged)
             guard case .transaction(let transaction) = logged.entry else { continue }
             for record in transaction.metadata {

@@ -37,7 +37,7 @@ extension LogReplica {
         }
         do {
             let bytes = try inHand.bytes(from: from, end: end)
-            pending += try log.appendReceived(bytes, end: end, now: turn.now.timestamp)
+            for entry in try log.appendReceived(bytes, end: end, now: turn.now.timestamp) { pending.append(entry) }
         } catch let error as UpgradeNeeded {
             stop("\(error)")
         } catch let error as LogError {

@@ -1,6 +1,5 @@
 import CommitLog
 import Consensus
-import DequeModule
 import Loops
 import Ports
 import Vocabulary
@@ -25,14 +24,14 @@ final class LogReplica {
     /// Where its first entry stands as the leader that it is, or was last: with that all of earlier terms is committed.
     private(set) var firstLed: Offset = 0
 
-    private var events: Deque<RaftEvent> = []
+    private var events = Queue<RaftEvent>()
     private var isStepping = false
     /// Raft's, from before the step that is under way.
     private var voterSets: [PlacedVoterSet] = []
     private var trustBeforeStep = LogTrust.suspect
-    private var news: Deque<ReplicaNews> = []
+    private var news = Queue<ReplicaNews>()
     /// The entries behind `committed`, decoded when they came.
-    var pending: Deque<LoggedEntry> = []
+    var pending = Queue<LoggedEntry>()
     private var connected: Set<ReplicaKey> = []
     private var chance: SeededGenerator
     private var storage: StorageGuard
@@ -71,14 +70,14 @@ final class LogReplica {
         config.electionTimeoutMs = settings.electionTimeoutMs
         config.heartbeatMs = max(10, settings.electionTimeoutMs / 10)
         raft = Raft(config: config, restored: found.restored, seed: self.chance.next(), now: turn.now.instant)
-        pending = Deque(found.entries)
+        pending = Queue(found.entries)
     }
 
     /// Where Raft began with an empty log at the snapshot's end, since the log is not of that snapshot, so do the files.
     func alignLog() throws(LogError) {
         if raft.logStart == log.startOffset, raft.logEnd == log.endOffset { return }
         try log.restart(at: raft.logEnd, now: turn.now.timestamp)
-        pending.removeAll()
+        pending = Queue()
     }
 
     // MARK: - What is known of it
@@ -121,13 +120,14 @@ final class LogReplica {
             }
             if failure == nil { if mustRestart { restart() } else { handOverCommitted() } }
         }
-        events.removeAll()
+        events = Queue()
     }
 
     private func handOverCommitted() {
         guard committed < raft.committed else { return }
         var entries: [LoggedEntry] = []
-        while let first = pending.first, first.offset < raft.committed { entries.append(pending.removeFirst()) }
+        let end = raft.committed
+        while let entry = pending.popFirst(if: { $0.offset < end }) { entries.append(entry) }
         committed = entries.last.map { $0.offset + 1 } ?? committed
         invariant(committed == raft.committed, "Raft committed up to \(raft.committed), but the replica up to \(committed)")
         for entry in entries { committedTerms.append(entry) }
@@ -333,7 +333,7 @@ final class LogReplica {
         invariant(end >= committed, "truncating to \(end) would remove entries committed up to \(committed)")
         do throws(LogError) {
             try log.truncate(to: end, now: turn.now.timestamp)
-            while let last = pending.last, last.offset >= end { pending.removeLast() }
+            pending = Queue(pending.elements.filter { $0.offset < end })
         } catch {
             fail("\(error)")
         }
@@ -342,7 +342,7 @@ final class LogReplica {
     /// A snapshot that ends there takes the log's place.
     func restartLog(at end: Offset, terms: TermHistory) throws(LogError) {
         try log.restart(at: end, now: turn.now.timestamp)
-        pending.removeAll()
+        pending = Queue()
         (committed, committedTerms) = (end, terms)
     }
 
@@ -350,7 +350,7 @@ final class LogReplica {
     @_optimize(none)
     func restart() {
         mustRestart = false
-        events.removeAll()
+        events = Queue()
         do throws(DiskError) {
             try log.syncNow()
         } catch {

@@ -1,6 +1,5 @@
 import Consensus
 import Coordination
-import DequeModule
 import HashTreeCollections
 import Loops
 import Metadata
@@ -74,8 +73,8 @@ extension Office {
     func closeSessions() {
         guard !closing.isEmpty, state.applied >= closedTo else { return }
         var removals = 0
-        for _ in closing.indices where removals < Self.removalsMax {
-            let session = closing.removeFirst()
+        for _ in 0..<closing.count where removals < Self.removalsMax {
+            guard let session = closing.popFirst() else { break }
             if session.broker == nil, tracker.contains(session.id) { continue }  // Its client is back.
             let known = state.coordination.sessions[session.id]
             let isItsOwn = session.broker == nil || session.broker == known?.broker

@@ -1,6 +1,5 @@
 import Consensus
 import Coordination
-import DequeModule
 import HashTreeCollections
 import Loops
 import Metadata
@@ -23,17 +22,17 @@ final class Office {
     private var hasBegun = false
     private var proposals = Proposals()
     private var held = HeldAnswers()
-    private var answers: Deque<(asker: Asker, answer: PeerAnswer)> = []
+    private var answers = Queue<(asker: Asker, answer: PeerAnswer)>()
     var tracker = SessionTracker()
     var rollCall = RollCall()
     /// Sessions that are to be closed, a few in a turn.
-    var closing: Deque<ClosingSession> = []
+    var closing = Queue<ClosingSession>()
     /// Where the last of them ended: the next are closed once that is applied.
     var closedTo: Offset = 0
     /// The znode of the controller is not tried again before.
     var nextPublication = Instant(nanoseconds: 0)
     /// Commands for the controller, which are decided a few in a turn.
-    private var commands: Deque<(command: MetadataCommand, asker: Asker)> = []
+    private var commands = Queue<(command: MetadataCommand, asker: Asker)>()
     /// When it last looked who is alive.
     private var lastLook = Instant(nanoseconds: 0)
     /// When containers and nodes with a time to live are looked at again.
@@ -79,9 +78,9 @@ final class Office {
         tracker = SessionTracker()
         (publishedVoters, observers) = (nil, [])
         state.resign()
-        for session in closing { answer(session.asker, .notLeader) }
-        for waiting in commands { answer(waiting.asker, .notLeader) }
-        (closing, commands, closedTo) = ([], [], 0)
+        for session in closing.elements { answer(session.asker, .notLeader) }
+        for waiting in commands.elements { answer(waiting.asker, .notLeader) }
+        (closing, commands, closedTo) = (Queue(), Queue(), 0)
         for lost in held.takeAll() { answer(lost.asker, .notLeader) }
         // Raft has said how they end, unless it began anew.
         for asker in [voterChange, transfer].compactMap({ $0 }) { answer(asker, .notLeader) }

@@ -1,7 +1,6 @@
 import CommitLog
 import Consensus
 package import Coordination
-import DequeModule
 import HashTreeCollections
 package import Loops
 import Metadata
@@ -33,8 +32,8 @@ package final class QuorumMember {
     /// The history of the applied metadata, as peers were last told.
     private var announced: ClusterHistory?
     private var chance: SeededGenerator
-    private var forClients: Deque<ClientNews> = []
-    private var clientAnswers: Deque<ClientNews> = []
+    private var forClients = Queue<ClientNews>()
+    private var clientAnswers = Queue<ClientNews>()
 
     @_optimize(none)
     init(
