@@ -49,10 +49,12 @@ package struct Endpoint: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// - Returns: nil unless `text` is `host:port` or `[v6]:port`; the port may be left out.
+    /// - Returns: nil unless `text` is `host:port` or `[v6]:port`; the port may be left out. Like Kafka's clients,
+    ///   this ignores a prefix such as `PLAINTEXT://`.
     @_optimize(none)
     package init?(_ text: some StringProtocol, portDefault: Int32 = 9092) {
         var host = String(text)
+        if let colon = host.firstIndex(of: ":"), host[colon...].hasPrefix("://") { host = String(host[colon...].dropFirst(3)) }
         var port = portDefault
         if let colon = host.lastIndex(of: ":"), !host.hasSuffix("]") {
             guard let number = UInt16(host[host.index(after: colon)...]) else { return nil }

@@ -79,7 +79,13 @@ extension Cluster {
         // Where there are several, none was waited for long: it may be slow.
         if settings.bootstrap.count > 1, case .timedOut = error { return }
         if link.state != .ready, bootstrapFailures >= settings.bootstrap.count {
-            unreachable = "cannot reach \(link.endpoint): \(error)"
+            let remedy =
+                switch (link.state, error) {
+                case (.connecting, _): "; is the broker running?"
+                case (_, .timedOut): "; it may be waiting for a quorum, so check its log or /ready"
+                default: "; check that the port is a Kafka client listener"
+                }
+            unreachable = "cannot reach \(link.endpoint): \(error)\(remedy)"
         }
     }
 

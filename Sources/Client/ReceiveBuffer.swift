@@ -54,7 +54,7 @@ package final class ReceiveBuffer {
         let length = Int(Int32(bigEndian: memory.loadUnaligned(fromByteOffset: start, as: Int32.self)))
         guard length >= 4, length <= frameBytesMax else {
             let isHTTP = length == 0x4854_5450  // "HTTP"
-            throw .malformed(isHTTP ? "this is an HTTP port; check the port number" : "invalid frame size \(length)")
+            throw .malformed(isHTTP ? "this is an HTTP port" : "invalid frame size \(length)")
         }
         return length
     }

@@ -96,7 +96,7 @@ struct ProducerClientTests {
         world.refusesConnections = true
         world.use { client, _ in client.follow("t") }
         while world.client.cluster.unreachable == nil { #expect(try world.advance()) }
-        #expect(world.client.cluster.unreachable == "cannot reach h:1: connection refused")
+        #expect(world.client.cluster.unreachable == "cannot reach h:1: connection refused; is the broker running?")
         world.refusesConnections = false
         while world.client.cluster.viewAge == 0 { #expect(try world.advance()) }
         #expect(world.client.cluster.unreachable == nil)

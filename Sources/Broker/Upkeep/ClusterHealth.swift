@@ -42,7 +42,7 @@ extension ControlLoop {
         var touched = ClusterHealth()
         for state in image.partitions.values where state.replicas.contains(id) { count(state, in: &touched) }
         log(
-            .warning, "A broker has left the cluster.",
+            .warning, "A broker was fenced because it stopped or is unreachable.",
             [
                 ("broker.id", "\(id)"), ("partitions.without.leader", String(touched.leaderless)),
                 ("partitions.under.replicated", String(touched.underReplicated)),

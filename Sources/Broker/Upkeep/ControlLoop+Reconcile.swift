@@ -162,7 +162,8 @@ extension ControlLoop {
         guard state.replicas.contains(broker.config.nodeID) else { return }
         let place = state.directory(on: broker.config.nodeID)
         guard let chosen = directories.choose(for: place, isStalled: { orders.isStalled($0, at: now.instant) }) else {
-            let why = "its log directory is missing or offline (directory id \(place.map(\.description) ?? "none"))"
+            let why = "its log directory is missing or offline (directory id \(place.map(\.description) ?? "none")); "
+                + "mount its volume, or see 'Replace a disk' in docs/operations.md"
             let partition = offline(id, topic.id, directories[0].disk, why)
             upkeep.add(partition, in: 0, now: now)
             topic.partitions[Int(index)] = partition

@@ -47,6 +47,11 @@ extension ControlLoop {
                     .critical, "A log directory failed and is offline until the broker is restarted.",
                     [("log.dir", directory.disk.disk.name), ("reason", failure)])
             }
+            if directory.directory?.isNew == true, opened[0].directory?.isNew == false {
+                log(
+                    .warning, "Formatted an empty log directory. If a volume belongs there, stop the broker and mount it.",
+                    [("log.dir", directory.disk.disk.name)])
+            }
             if let report = directory.directory?.journalReport {
                 log(
                     report.damagedWrites == 0 ? .info : .error,

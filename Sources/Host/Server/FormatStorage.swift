@@ -171,7 +171,7 @@ final class FormatStorage {
     var formattedLines: [String] {
         directories.compactMap { directory in
             directory.identity.map {
-                "\(member.file): formatted \(directory.path) for broker \($0.nodeID), directory.id \($0.directoryID)"
+                "\(member.file): \(directory.isNew ? "formatted" : "kept") \(directory.path) for broker \($0.nodeID), directory.id \($0.directoryID)"
                     + "\(directory.isNew ? "" : " (unchanged)")."
             }
         }

@@ -13,6 +13,8 @@ package struct ClusterDiagnosis {
         /// Unfenced brokers that did not respond, with the reason.
         package var unreachable: [Int32: String] = [:]
         package var offlineDirectories: [Int32: [String]] = [:]
+        /// Directories with less free space than their broker's `log.dir.min.free.bytes`.
+        package var fullDirectories: [Int32: [String]] = [:]
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
         package var topics: [String: ClusterView.Topic] = [:]
@@ -145,6 +147,13 @@ package struct ClusterDiagnosis {
                     "offline_log_dir", "Log directory \(path) of broker \(id) is offline.",
                     "The broker's log has the disk error. Repair or replace the disk, then restart the broker."
                 )
+            }
+        }
+        for (id, paths) in facts.fullDirectories.sorted(by: { $0.key < $1.key }) {
+            for path in paths {
+                add(
+                    "full_log_dir", "Log directory \(path) of broker \(id) is full and rejects writes.",
+                    "Grow the volume, delete a topic, shorten retention or move partitions away.")
             }
         }
     }

@@ -52,6 +52,7 @@ struct Needletail: ParsableCommand {
 
     private static let kafkaFlags = [
         ("--bootstrap-server", "--bootstrap, or -b"), ("--from-beginning", "'consume --from beginning'"),
+        ("--execute", "to omit --dry-run"),
     ]
 
     private static let brokerCommands: [any ParsableCommand.Type] = [

@@ -54,6 +54,13 @@ struct LoggingOptions: ParsableArguments {
 
 enum LogLevel: String, ExpressibleByArgument, CaseIterable {
     case trace, debug, info, notice, warning, error, critical
+
+    /// Also accepts the names that log lines show.
+    init?(argument: String) {
+        let name = argument.lowercased()
+        self.init(rawValue: ["note": "notice", "warn": "warning", "crit": "critical"][name] ?? name)
+    }
+
     var level: Logger.Level { Logger.Level(rawValue: rawValue)! }
 }
 
@@ -96,7 +103,7 @@ private func readSettings(_ properties: Properties, _ logger: Logger) throws(Set
     let settings = try BrokerSettings(properties)
     if !settings.withoutEffect.isEmpty {
         logger.notice(
-            "Some properties are accepted but have no effect yet.",
+            "Some properties are accepted but have no effect.",
             metadata: ["properties": "\(settings.withoutEffect.joined(separator: ","))"])
     }
     return settings

@@ -44,6 +44,8 @@ package final class LogDirectory: Sendable {
     package let identity: DirectoryIdentity
     /// The broker before us stopped cleanly. Its marker is gone by now.
     package let wasClean: Bool
+    /// It had no identity before it was opened.
+    package let isNew: Bool
     /// Sentences for the operator's log.
     package var warnings: [String] { findings.withLock { $0.warnings } }
     /// The contents of `storage-epoch` when the directory was opened; nil if the file was missing or corrupt.
@@ -58,11 +60,12 @@ package final class LogDirectory: Sendable {
     static let cleanMarker = ".kafka_cleanshutdown"
 
     private init(
-        disk: any Disk, identity: DirectoryIdentity, wasClean: Bool, warnings: [String], checkpoints: Checkpoints,
+        disk: any Disk, identity: DirectoryIdentity, isNew: Bool, wasClean: Bool, warnings: [String], checkpoints: Checkpoints,
         epochFile: StorageEpochFile?, hasUnreportedLoss: Bool
     ) {
         self.disk = disk
         self.identity = identity
+        self.isNew = isNew
         self.wasClean = wasClean
         storageEpoch = epochFile?.epoch
         isCopy = epochFile?.isCopy(on: disk) ?? false
@@ -136,7 +139,7 @@ package final class LogDirectory: Sendable {
                 try disk.sync(.directory(""))
             }
             return LogDirectory(
-                disk: disk, identity: found ?? identity, wasClean: wasClean, warnings: warnings,
+                disk: disk, identity: found ?? identity, isNew: found == nil, wasClean: wasClean, warnings: warnings,
                 checkpoints: checkpoints, epochFile: epochFile,
                 hasUnreportedLoss: entries.contains { $0.name == MarkerFile.unreportedLoss.name })
         } catch {

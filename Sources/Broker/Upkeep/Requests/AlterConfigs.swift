@@ -21,7 +21,7 @@ extension ControlLoop {
                 ConfigReplacement(resource: target, values: resource.configs.map { ($0.name, $0.value) }))
         }
         let named = changes.map { ($0.resource, $0.values.map(\.name)) }
-        alter(.alterConfigs(changes, validateOnly: message.validateOnly), named, items) {
+        alter(.alterConfigs(changes, validateOnly: message.validateOnly), named, items, stores: !message.validateOnly) {
             [unowned self] results in
             var response = AlterConfigsResponse()
             response.responses = results.map { result in
@@ -57,7 +57,7 @@ extension ControlLoop {
             changes.append(ConfigAlteration(resource: target, changes: named))
         }
         let named = changes.map { ($0.resource, $0.changes.filter { $0.operation != .delete }.map(\.name)) }
-        alter(.incrementalAlterConfigs(changes, validateOnly: message.validateOnly), named, items) {
+        alter(.incrementalAlterConfigs(changes, validateOnly: message.validateOnly), named, items, stores: !message.validateOnly) {
             [unowned self] results in
             var response = IncrementalAlterConfigsResponse()
             response.responses = results.map { result in
@@ -76,7 +76,7 @@ extension ControlLoop {
     @_optimize(none)
     private func alter(
         _ command: MetadataCommand, _ named: [(resource: ConfigResource, configs: [String])], _ items: ConfigItems,
-        _ answer: @escaping ([ConfigItems.Result]) -> Void
+        stores: Bool, _ answer: @escaping ([ConfigItems.Result]) -> Void
     ) {
         if named.isEmpty { return answer(items.refused) }
         submit(command) { [unowned self] in
@@ -87,7 +87,7 @@ extension ControlLoop {
                 named.map { ConfigItems.Result(key: .init($0.resource), error: error) }
             }
             let done = Set(results.filter { $0.error == nil }.map(\.key))
-            for (resource, configs) in named where resource.kind == .broker && done.contains(.init(resource)) {
+            for (resource, configs) in named where stores && resource.kind == .broker && done.contains(.init(resource)) {
                 noteWithoutEffect(configs)
             }
             answer(items.refused + results)

@@ -66,7 +66,7 @@ final class BenchRun {
         let limit = now().adding(milliseconds: 30_000)
         while !clients.allSatisfy(\.isReady) {
             if let reason = clients.compactMap(\.unreachable).first {
-                throw Failure.unavailable("\(reason); is the broker running?")
+                throw Failure.unavailable(reason)
             }
             if driver.isInterrupted { throw ExitCode(130) }
             guard now() < limit else {

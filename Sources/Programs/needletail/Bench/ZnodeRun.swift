@@ -68,7 +68,7 @@ final class ZnodeRun {
         let connected = loads.count { if case .connected = $0.client.state { true } else { false } }
         let advice =
             connected == 0
-            ? "is the service running?"
+            ? "check that the address is one of a running broker's zookeeper.listeners"
             : "\(connected) of \(loads.count) clients are connected: does the service limit them (maxClientCnxns)?"
         return Failure.unavailable("\(command.service.zookeeper): \(reason); \(advice)")
     }

@@ -58,19 +58,30 @@ struct StatusSurvey {
     }
 
     private mutating func readInternalFactors(from id: Int32) throws {
+        let values = try integerProperties(Self.factorProperties.values.sorted(), of: id)
+        facts.internalFactors = Self.factorProperties.compactMapValues { values[$0] }
+    }
+
+    private mutating func integerProperties(_ names: [String], of id: Int32) throws -> [String: Int] {
         var request = AdminRequests.describeConfigs(AdminRequests.brokerResource, [String(id)])
-        request.resources[0].configurationKeys = Self.factorProperties.values.sorted()
-        let configs = try call(request, on: [id])[id]?.results.first?.configs ?? []
-        facts.internalFactors = Self.factorProperties.compactMapValues { name in
-            configs.first { $0.name == name }?.value.flatMap { Int($0) }
+        request.resources[0].configurationKeys = names
+        var values: [String: Int] = [:]
+        for config in try call(request, on: [id])[id]?.results.first?.configs ?? [] {
+            values[config.name] = config.value.flatMap { Int($0) }
         }
+        return values
     }
 
     private mutating func readDirectories(of brokers: [Int32]) throws {
         var request = DescribeLogDirsRequest()
         request.topics = []
-        facts.offlineDirectories = try call(request, on: brokers).mapValues {
-            $0.results.filter { $0.errorCode != 0 }.map(\.logDir)
+        let property = "log.dir.min.free.bytes"
+        for (id, response) in try call(request, on: brokers) {
+            facts.offlineDirectories[id] = response.results.filter { $0.errorCode != 0 }.map(\.logDir)
+            guard let minimum = try integerProperties([property], of: id)[property] else { continue }
+            // The free space is -1 if it is unknown.
+            let full = response.results.filter { $0.usableBytes >= 0 && $0.usableBytes < minimum }
+            facts.fullDirectories[id] = full.map(\.logDir)
         }
     }
 

@@ -111,7 +111,7 @@ final class AdminSession {
         driver.turn(until: limit)
         if driver.isInterrupted { throw ExitCode(130) }
         if let reason = driver.machines[0].cluster.unreachable {
-            throw Failure.unavailable("\(reason); is the broker running?")
+            throw Failure.unavailable(reason)
         }
     }
 }

@@ -21,7 +21,7 @@ struct GroupReset: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(name: .shortAndLong, help: "Reset only this topic. May be repeated. (default: all with committed offsets)") var topic: [String] = []
     @Option(name: .shortAndLong, help: "Reset only this partition. May be repeated.") var partition: [Int32] = []
-    @Option(help: ArgumentHelp("The position to reset to.", valueName: "position")) var to: Place
+    @Option(help: ArgumentHelp("earliest, latest, an offset, time:TIME or ago:AGE.", valueName: "position")) var to: Place
     @Flag(help: "Print the new offsets without committing them.") var dryRun = false
     @Flag(help: "Print one line of JSON per partition.") var json = false
 
@@ -52,7 +52,7 @@ struct GroupReset: ParsableCommand {
         let groups = GroupSession(connection)
         let committed = try groups.committed(name)
         let places = try places(groups, committed)
-        if places.isEmpty { throw Failure.failed("group \(name) has no committed offsets; specify --topic") }
+        if places.isEmpty { throw Failure.failed("group \(name) has no committed offsets; check its name, or specify --topic") }
         let wanted = try targets(groups, places)
         if !dryRun {
             for (place, error) in try groups.commit(wanted, for: name) where error != .none {

@@ -24,7 +24,7 @@ extension ConsumeLoop {
                 if unknowns >= 3 || !known.error.isRetriable { throw missing(known.error) }
             }
             if let reason = cluster.unreachable {
-                throw Failure.unavailable("\(reason); is the broker running?")
+                throw Failure.unavailable(reason)
             }
             if driver.isInterrupted { throw ExitCode(130) }
             guard now() < limit else {

@@ -12,7 +12,7 @@ extension ProduceLoop {
         try waitForTopic()
         do { try sendInput() } catch {
             switch error {
-            case .unreachable(let reason): throw Failure.unavailable("\(reason); is the broker running?")
+            case .unreachable(let reason): throw Failure.unavailable(reason)
             case .unknownPartition(let partition):
                 complain("error: topic \(topic) has no partition \(partition)")
                 driver.perform(0) { client, now in client.flush(at: now) }
@@ -38,7 +38,7 @@ extension ProduceLoop {
                 throw Failure.failed("topic \(topic): \(error.name)")
             }
             if let reason = cluster.unreachable {
-                throw Failure.unavailable("\(reason); is the broker running?")
+                throw Failure.unavailable(reason)
             }
             if driver.isInterrupted { throw ExitCode(130) }
             guard now() < limit else {

@@ -36,6 +36,7 @@ struct TopicAlter: ParsableCommand {
 
     func run() throws {
         let session = AdminSession(connection)
+        if !deleteConfig.isEmpty { try checkDeletedNames(session) }
         if !config.isEmpty || !deleteConfig.isEmpty {
             let request = AdminRequests.alterTopicConfigs(
                 name, set: config.map { ($0.name, $0.value) }, delete: deleteConfig)
@@ -50,6 +51,16 @@ struct TopicAlter: ParsableCommand {
             }
             for answer in response.results { try check(answer.errorCode, answer.errorMessage) }
             print("\(name): \(count(Int(partitions), "partition"))")
+        }
+    }
+
+    /// Like Kafka, the broker accepts the deletion of any name, so a typo would be reported as a success.
+    private func checkDeletedNames(_ session: AdminSession) throws {
+        for result in try asking({ try session.call(AdminRequests.describeTopicConfigs([name])) }).results {
+            try check(result.errorCode, result.errorMessage)
+            if let unknown = deleteConfig.first(where: { key in !result.configs.contains { $0.name == key } }) {
+                throw Failure.failed("unknown topic config '\(unknown)'; nothing was changed")
+            }
         }
     }
 

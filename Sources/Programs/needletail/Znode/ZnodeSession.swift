@@ -88,7 +88,7 @@ final class ZnodeSession {
             throw ExitCode(130)
         }
         if !wasConnected, let reason = driver.machines[0].unreachable {
-            throw Failure.unavailable("\(options.zookeeper): \(reason); is the service running?")
+            throw Failure.unavailable("\(options.zookeeper): \(reason); check that the address is one of a running broker's zookeeper.listeners")
         }
         if now() >= limit {
             throw Failure.unavailable(
