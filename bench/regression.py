@@ -168,7 +168,10 @@ def commit(cluster: Cluster, seconds: float) -> Sample:
 def znodes(cluster: Cluster, seconds: float, tool: str, operation: str) -> Sample:
     command = [tool, "bench", "znode", operation, "--zookeeper", cluster.zookeeper, "--clients", str(CLIENTS)]
     command += ["--duration", f"{round(seconds * 1000)}ms", "--json", "-", "--no-progress"]
-    return cluster.measure(lambda: json.loads(subprocess.check_output(command))["operations"])
+    command += [f"--broker-pid={pid}" for pid in cluster.pids]
+    os.sync()
+    result = json.loads(subprocess.check_output(command))  # Excludes creating and deleting the znodes.
+    return Sample(result["operationsPerSecond"], result["broker"]["cpuSecondsPerMillionOperations"])
 
 
 def cells(old: list[float], new: list[float], digits: int) -> str:

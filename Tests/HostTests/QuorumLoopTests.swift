@@ -101,7 +101,7 @@ import Vocabulary
         let client = try TestClient(port: quorum.port)
         try client.send(frame)
         #expect(try client.receive(frame.count) == frame)
-        #expect(eventually { quorum.shared.failed.withLock { $0.first } } == "7 127.0.0.1: no answer")
+        #expect(eventually { quorum.shared.failed.withLock { $0.first } } == "7 127.0.0.1: connection timed out")
         #expect(SystemClock.instant() - start >= 1_900_000_000)
     }
 

@@ -22,7 +22,7 @@ struct SettingsInputTests {
         #expect(Properties(parsing: "# one\rtwo\na=1\n", source: "f").text == "a=1\n")
     }
 
-    @Test(arguments: ["# one\rnode.id=2\r\nnum.partitions=3\n", "broker.rack=a\rnode.id=2\nnum.partitions=3"])
+    @Test(arguments: ["# one\rnode.id=2\r\nnum.partitions=3\n", "broker.rack=a\rnode.id 2\nnum.partitions=3"])
     func `a property that mixed line ends would hide is an error`(text: String) {
         #expect(problem(text) == "f:1: the file mixes CR and LF line ends; convert them to LF")
     }
@@ -43,7 +43,8 @@ struct SettingsInputTests {
     @Test(arguments: [
         "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nhunter2A\nhunter2B=", "ssl.key.password=\nhunter2",
         "ssl.key.password\u{A0}hunter2", "ssl.key.password\u{FF1D}hunter2",
-        "num.partitions=3\\\nssl.key.password=hunter2",
+        "num.partitions=3\\\nssl.key.password: hunter2",
+        "listeners=PLAINTEXT://:1\\\nssl.key.password=hunter2",
     ])
     func `a malformed line does not print a secret`(text: String) {
         #expect(problem(text).hasPrefix("f:") && !problem(text).contains("hunter2"))

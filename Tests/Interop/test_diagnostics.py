@@ -48,7 +48,7 @@ def test_only_a_stored_config_is_logged_as_stored(make_broker, validate_only):
 def test_a_misspelled_config_is_not_reported_as_deleted(broker, topic):
     create_topic(broker.bootstrap, topic, retention_ms=1000)
     done = needletail("topic", "alter", topic, "--delete-config", "retention.mss", "-b", broker.bootstrap)
-    assert done.returncode == 1 and "unknown topic config 'retention.mss'" in done.stderr
+    assert (done.returncode, done.stdout) == (0, "") and "unknown topic config 'retention.mss'" in done.stderr
 
 
 def test_a_bootstrap_address_may_name_its_listener(broker):
@@ -56,15 +56,15 @@ def test_a_bootstrap_address_may_name_its_listener(broker):
 
 
 def test_the_remedy_depends_on_how_the_connection_failed(broker):
-    def error(port):
-        done = needletail("topic", "list", "-b", f"127.0.0.1:{port}")
+    def error(port, timeout_ms=20_000):
+        done = needletail("topic", "list", "-b", f"127.0.0.1:{port}", "--request-timeout", timeout_ms)
         assert done.returncode == 69
         return done.stderr
 
     assert "is the broker running?" in error(free_port())
     assert "is a Kafka client listener" in error(broker.http_port)
     with socket.create_server(("127.0.0.1", free_port())) as silent:
-        assert "waiting for a quorum" in error(silent.getsockname()[1])
+        assert "waiting for a quorum" in error(silent.getsockname()[1], timeout_ms=2000)
 
 
 @pytest.mark.parametrize(("level", "code"), [("WARN", 1), ("note", 1), ("crit", 1), ("warning", 1), ("loud", 64)])

@@ -287,7 +287,7 @@ def test_log_dirs_in_another_order_are_refused(make_broker, topic, tmp_path):
     for partition in range(4):
         ALL["confluent-kafka"].produce(broker.bootstrap, topic, partition, [Record(b"kept")])
     broker.stop()
-    for dirs, said in ((f"{tmp_path}/b,{tmp_path}/a", f"name {tmp_path}/a first"), (f"{tmp_path}/new,{tmp_path}/b", "holds partitions")):
+    for dirs, said in ((f"{tmp_path}/b,{tmp_path}/a", f"List {tmp_path}/a first"), (f"{tmp_path}/new,{tmp_path}/b", "holds partitions")):
         broker.properties["log.dirs"] = dirs
         with pytest.raises(BrokerDied) as died:
             broker.start(timeout=5)

@@ -9,7 +9,8 @@ import Vocabulary
 struct PendingTransfers {
     private struct Transfer {
         let id: UInt64
-        let source: BrokerID?
+        /// The leader that has the request.
+        var source: BrokerID?
         let target: BrokerID?
         /// Set once the request was abandoned.
         var deadline: Instant?
@@ -23,6 +24,13 @@ struct PendingTransfers {
 
     mutating func begin(_ id: UInt64, from leader: BrokerID?, to target: BrokerID?) {
         transfers.append(Transfer(id: id, source: leader, target: target))
+    }
+
+    /// A request that is not abandoned at a leader change was waiting for a leader, and goes to this one.
+    mutating func noteLeader(_ leader: BrokerID) {
+        for index in transfers.indices where transfers[index].deadline == nil {
+            transfers[index].source = leader
+        }
     }
 
     /// - Returns: the result for the operator, or nil if `takeResult` will have it later.

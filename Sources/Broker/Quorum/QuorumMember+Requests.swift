@@ -68,6 +68,7 @@ extension QuorumMember {
     }
 
     func reportAbandonedTransfers() {
+        if let leader = replica.leader { requests.transfers.noteLeader(leader.id) }
         while let (id, result) = requests.transfers.takeResult(leader: replica.leader?.id, at: turn.now.instant) {
             tell(.adminEnded(id: id, result))
         }

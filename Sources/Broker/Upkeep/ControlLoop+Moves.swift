@@ -63,7 +63,6 @@ extension ControlLoop {
         return .none
     }
 
-    @_optimize(none)
     private func beginMove() {
         guard moves.current == nil, !moves.wanted.isEmpty else { return }
         // One whose topic has something done in the log directories has its turn later.

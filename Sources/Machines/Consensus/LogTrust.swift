@@ -72,7 +72,6 @@ extension Raft {
     ///
     /// A voter that lost entries may also have forgotten a newer term, and would give a deposed leader a majority.
     /// So the others must first confirm the leader. Of two voters, neither is elected without the other.
-    @_optimize(none)
     mutating func readmit(_ i: Int) -> Bool {
         guard let round = office.replicas[i].lossRound else { return true }
         if voters.contains(office.replicas[i].key), voters.voters.count > 2 {

@@ -13,7 +13,7 @@ package struct ClusterDiagnosis {
         /// Unfenced brokers that did not respond, with the reason.
         package var unreachable: [Int32: String] = [:]
         package var offlineDirectories: [Int32: [String]] = [:]
-        /// Directories with less free space than their broker's `log.dir.min.free.bytes`.
+        /// Directories whose free space is below or near their broker's `log.dir.min.free.bytes`.
         package var fullDirectories: [Int32: [String]] = [:]
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
@@ -152,7 +152,7 @@ package struct ClusterDiagnosis {
         for (id, paths) in facts.fullDirectories.sorted(by: { $0.key < $1.key }) {
             for path in paths {
                 add(
-                    "full_log_dir", "Log directory \(path) of broker \(id) is full and rejects writes.",
+                    "full_log_dir", "Log directory \(path) of broker \(id) is full or nearly full.",
                     "Grow the volume, delete a topic, shorten retention or move partitions away.")
             }
         }

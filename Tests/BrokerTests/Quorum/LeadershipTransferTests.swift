@@ -34,6 +34,13 @@ struct LeadershipTransferTests {
         #expect(new != old && new == (wanted ?? new))
     }
 
+    @Test(arguments: [0, 1, 2])
+    func `a transfer that is requested before the first election succeeds`(receiver: Int) throws {
+        let cluster = try QuorumHarness()
+        try cluster.start(0, 1, 2, runningForMs: 0)
+        #expect(transfer(cluster, at: receiver, to: nil) == ["Done."])
+    }
+
     @Test func `a transfer to a stopped voter fails`() throws {
         let cluster = try QuorumHarness()
         try cluster.start(0, 1, 2, runningForMs: 5000)

@@ -61,7 +61,6 @@ struct Acceptor {
     }
 
     /// Tells of refusals, once a second at most.
-    @_optimize(none)
     mutating func report(_ now: Instant, _ logger: Logger) {
         guard !refused.isEmpty, now - lastReport >= 1_000_000_000 else { return }
         lastReport = now

@@ -1,3 +1,5 @@
+import Metadata
+
 /// A properties file in Java's notation: `name=value`, `name: value` or `name value`, `#` and `!` comments, a
 /// backslash at the end of a line continues it, `\n`, `\t`, `\uXXXX` escapes.
 ///
@@ -74,13 +76,14 @@ package struct Properties: Sendable {
 
     // MARK: - The notation
 
-    /// The first LF-terminated line in which a CR is followed by an assignment, which would be lost.
+    /// The first LF-terminated line in which a CR is followed by a property, which would be lost.
     private static func lineWithMixedEnds(_ text: String) -> Int? {
         guard text.unicodeScalars.dropLast().contains("\n") else { return nil }
         return text.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false).firstIndex { line in
             line.split(separator: "\r").dropFirst().contains { rest in
-                let first = rest.first { !isBlank($0) }
-                return first != "#" && first != "!" && rest.contains("=")
+                let name = withoutValue(String(rest))
+                if name.hasPrefix("#") || name.hasPrefix("!") { return false }
+                return rest.contains("=") || ConfigCatalogue.broker[name] != nil
             }
         }.map { $0 + 1 }
     }

@@ -28,6 +28,12 @@ struct SettingsReader {
                     continue
                 }
                 secret = definition.type == .password ? property.name : nil
+                // Later checks quote the value.
+                if secret == nil, Self.secretNames.contains(where: { property.value.contains($0) }) {
+                    bad.insert(property.name)
+                    add(property.name, "the value runs into the next property; remove the backslash at the end of the line")
+                    continue
+                }
                 try definition.validate(property.value)
             } catch {
                 bad.insert(property.name)
@@ -36,13 +42,11 @@ struct SettingsReader {
         }
     }
 
+    private static let secretNames = ConfigCatalogue.broker.names.filter { ConfigCatalogue.broker[$0]?.type == .password }
+
     private static func invalid(_ property: Properties.Property, _ error: ConfigError) -> String {
         if property.value.drop(while: { $0 != " " && $0 != "\t" }).contains("#") {
             return "invalid value for '\(property.name)'; a comment needs its own line"
-        }
-        // A stray backslash appends the next line, which may hold a secret.
-        if property.value.contains("=") {
-            return "invalid value for '\(property.name)'; check for a stray backslash at the end of the line"
         }
         return error.message
     }
@@ -143,7 +147,7 @@ struct SettingsReader {
             .filter { $0.distance <= max(2, name.count / 5) }
             .min { $0.distance < $1.distance }
         if near == nil, let secret {
-            return "unknown property; if this line belongs to '\(secret)', end the previous line with a backslash"
+            return "unknown property; remove it, or end the previous line with a backslash if it is part of '\(secret)'"
         }
         return "unknown property '\(name)'" + (near.map { "; did you mean '\($0.name)'?" } ?? "")
     }

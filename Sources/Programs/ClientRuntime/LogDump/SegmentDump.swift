@@ -41,7 +41,6 @@ package struct SegmentDump {
         dump.counted(batches: batches, records: records)
     }
 
-    @_optimize(none)
     private func summary(_ header: BatchHeader, at position: Int64) -> String {
         var text =
             "offsets \(header.baseOffset)-\(header.lastOffset) records \(header.recordCount) position \(position)"

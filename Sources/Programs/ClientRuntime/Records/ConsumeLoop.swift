@@ -49,7 +49,6 @@ package final class ConsumeLoop {
         sayTrouble()
     }
 
-    @_optimize(none)
     private func sayTrouble() {
         let found = Set(driver.machines[0].consumer.troubled(forMs: Self.troubleMs, at: now()))
         for place in found.subtracting(troubled).sorted() { complain("\(place) has no leader, or its leader does not respond; retrying") }

@@ -79,8 +79,10 @@ struct StatusSurvey {
         for (id, response) in try call(request, on: brokers) {
             facts.offlineDirectories[id] = response.results.filter { $0.errorCode != 0 }.map(\.logDir)
             guard let minimum = try integerProperties([property], of: id)[property] else { continue }
-            // The free space is -1 if it is unknown.
-            let full = response.results.filter { $0.usableBytes >= 0 && $0.usableBytes < minimum }
+            // A full directory accepts writes again a tenth above the minimum. Unknown free space is -1.
+            let full = response.results.filter {
+                $0.usableBytes >= 0 && $0.usableBytes - Int64(minimum / 10) < minimum
+            }
             facts.fullDirectories[id] = full.map(\.logDir)
         }
     }

@@ -103,8 +103,8 @@ final class AdminSession {
     private func turn(until limit: Instant, wakingAt wake: Instant = .distantFuture) throws {
         try poll(until: min(limit, wake))
         guard now() >= limit else { return }
-        throw Failure.unavailable(
-            "no response from \(bootstrap) within \(timeoutMs) ms" + (driver.isResolving ? "; a DNS lookup has not finished" : ""))
+        let cause = driver.isResolving ? "a DNS lookup has not finished" : "it may be waiting for a quorum, so check its log or /ready"
+        throw Failure.unavailable("no response from \(bootstrap) within \(timeoutMs) ms; \(cause)")
     }
 
     private func poll(until limit: Instant) throws {

@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Client
+import ClientRuntime
 import Messages
 import Vocabulary
 
@@ -36,14 +37,13 @@ struct TopicAlter: ParsableCommand {
 
     func run() throws {
         let session = AdminSession(connection)
-        if !deleteConfig.isEmpty { try checkDeletedNames(session) }
         if !config.isEmpty || !deleteConfig.isEmpty {
             let request = AdminRequests.alterTopicConfigs(
                 name, set: config.map { ($0.name, $0.value) }, delete: deleteConfig)
             let response = try asking { try session.call(request) }
             for answer in response.responses { try check(answer.errorCode, answer.errorMessage) }
             for pair in config { print("\(name): \(pair.name)=\(pair.value)") }
-            for key in deleteConfig { print("\(name): \(key) reset to its default") }
+            if !deleteConfig.isEmpty { try reportDeletions(session) }
         }
         if let partitions {
             let response = try asking {
@@ -54,12 +54,15 @@ struct TopicAlter: ParsableCommand {
         }
     }
 
-    /// Like Kafka, the broker accepts the deletion of any name, so a typo would be reported as a success.
-    private func checkDeletedNames(_ session: AdminSession) throws {
-        for result in try asking({ try session.call(AdminRequests.describeTopicConfigs([name])) }).results {
-            try check(result.errorCode, result.errorMessage)
-            if let unknown = deleteConfig.first(where: { key in !result.configs.contains { $0.name == key } }) {
-                throw Failure.failed("unknown topic config '\(unknown)'; nothing was changed")
+    /// Like Kafka, the broker accepts the deletion of any name, so a typo needs a warning.
+    private func reportDeletions(_ session: AdminSession) throws {
+        let response = try asking { try session.call(AdminRequests.describeTopicConfigs([name])) }
+        let known = response.results.flatMap(\.configs).map(\.name)
+        for key in deleteConfig {
+            if known.isEmpty || known.contains(key) {
+                print("\(name): \(key) reset to its default")
+            } else {
+                complain("warning: unknown topic config '\(key)'")
             }
         }
     }
