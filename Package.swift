@@ -69,7 +69,7 @@ let modules: [Module] = [
     Module(layer: .storage, name: "Journal", uses: ["Vocabulary", "Records", "Ports"]),
     Module(layer: .storage, name: "CommitLog", uses: ["Vocabulary", "CChecksums", "Wire", "Records", "Ports", "Journal"]),
 
-    Module(layer: .machines, name: "Consensus", optimization: .size, uses: ["Vocabulary"]),
+    Module(layer: .machines, name: "Consensus", uses: ["Vocabulary"]),
     Module(layer: .machines, name: "Coordination", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
@@ -85,7 +85,7 @@ let modules: [Module] = [
     Module(layer: .broker, name: "Quorum", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
                                 "CommitLog", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Znodes", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
+    Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
          packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Serving", uses: ["Vocabulary", "Metadata", "Coordinators", "Groups", "Transactions", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Client", "Partitions",
                                  "Loops"],

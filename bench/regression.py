@@ -25,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -47,6 +48,10 @@ class Cluster:
     bootstrap: str
     zookeeper: str
 
+    @property
+    def settings(self) -> dict[str, Any]:
+        return {"bootstrap.servers": self.bootstrap, "log_level": 3}
+
     def measure(self, work: Callable[[], int]) -> Sample:
         """`work` returns the number of records or operations that it completed."""
         os.sync()  # Writeback of the previous run would be charged to this one.
@@ -57,7 +62,7 @@ class Cluster:
 
     @contextmanager
     def topic(self, caching: bool) -> Iterator[str]:
-        name, admin = f"regression-{time.time_ns()}", AdminClient({"bootstrap.servers": self.bootstrap})
+        name, admin = f"regression-{time.time_ns()}", AdminClient(self.settings)
         config = {"write.caching": str(caching).lower(), "file.delete.delay.ms": "0"}
         admin.create_topics([NewTopic(name, PARTITIONS, len(self.pids), config=config)])[name].result(30)
         yield name
@@ -99,10 +104,10 @@ def repeat(step: Callable[[], int], seconds: float) -> int:
 def send(cluster: Cluster, topic: str, size: int) -> Callable[[float], int]:
     """Connects a producer, and returns a function that produces for that many seconds."""
     errors: list[object] = []
-    producer = Producer({
-        "bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "batch.size": 16384,
+    producer = Producer(cluster.settings | {
+        "enable.idempotence": True, "batch.size": 16384,
         "queue.buffering.max.messages": 20_000, "delivery.report.only.error": True,
-        "on_delivery": lambda error, _: errors.append(error), "log_level": 3,
+        "on_delivery": lambda error, _: errors.append(error),
     })
     value = os.urandom(size)
 
@@ -131,7 +136,7 @@ def produce(cluster: Cluster, seconds: float, size: int, caching: bool) -> Sampl
 
 
 def fetch(cluster: Cluster, seconds: float) -> Sample:
-    settings = {"bootstrap.servers": cluster.bootstrap, "group.id": "unused", "enable.auto.commit": False}
+    settings = cluster.settings | {"group.id": "unused", "enable.auto.commit": False}
     settings |= {"max.partition.fetch.bytes": 16384, "fetch.wait.max.ms": 1, "fetch.queue.backoff.ms": 1}
     with cluster.topic(caching=True) as topic, closing(Consumer(settings)) as consumer:
         records = send(cluster, topic, 1024)(0.5)
@@ -159,7 +164,7 @@ def commit(cluster: Cluster, seconds: float) -> Sample:
 
         steps = []
         for index in range(CLIENTS):
-            settings = {"bootstrap.servers": cluster.bootstrap, "group.id": f"group-{index}", "log_level": 3}
+            settings = cluster.settings | {"group.id": f"group-{index}"}
             steps.append(partial(step, stack.enter_context(closing(Consumer(settings)))))
         list(pool.map(lambda one: one(), steps))  # Waits for the coordinators.
         return cluster.measure(lambda: sum(pool.map(partial(repeat, seconds=seconds), steps)))

@@ -127,7 +127,8 @@ struct ServerReport {
             "/\(client.connection.peer):\(client.connection.peerPort)[\(isOpen ? 1 : 0)](queued=\(client.outstanding),"
         text += "recved=\(counts.received),sent=\(counts.sent)"
         if isLong, client.session != 0 {
-            text += ",sid=\(hex(client.session)),lop=\(counts.lastOperation),est=\(counts.established)"
+            let lastOperation = counts.lastOperation.map { "\($0)".uppercased() } ?? "NA"
+            text += ",sid=\(hex(client.session)),lop=\(lastOperation),est=\(counts.established)"
             text +=
                 ",to=\(client.timeoutMs),lcxid=\(hex(Int64(counts.lastXid))),lzxid=\(hex(counts.lastZxid))"
             text += ",lresp=\(now.timestamp),llat=\(counts.latency.last),minlat=\(counts.latency.min)"

@@ -122,7 +122,7 @@ package final class ZnodeServer {
                 reply(client, xid: header.xid, .failure(.unimplemented))
                 return finish(client)
             }
-            client.statistics.lastOperation = "\(request.opCode)".uppercased()
+            client.statistics.lastOperation = request.opCode
             handle(request, xid: header.xid, from: client)
         } catch {
             // The frame's end is known, so the next one can be read.

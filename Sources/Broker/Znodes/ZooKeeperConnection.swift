@@ -156,7 +156,7 @@ struct ClientStatistics {
     var established: Timestamp = 0
     var received: Int64 = 0
     var sent: Int64 = 0
-    var lastOperation = "NA"
+    var lastOperation: OpCode?
     var lastXid: Int32 = 0
     var lastZxid: Int64 = 0
     var latency = LatencyStatistics()

@@ -112,7 +112,7 @@ struct PeerClient<Question> {
     // MARK: - Asking
 
     /// Sends a request, as soon as there is a connection. What is asked on one lane arrives in its order.
-    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    @inline(never)
     mutating func ask(
         _ question: Question, _ call: any ClientCall, on name: PeerLane, by deadline: Instant, now: Instant
     ) {
@@ -127,7 +127,7 @@ struct PeerClient<Question> {
         if case .idle = lane.state { connect(lane, now: now) }
     }
 
-    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    @inline(never)
     private mutating func send(_ call: any ClientCall, _ number: Int, on lane: Lane) {
         do throws(ClientError) {
             let frame = try lane.link!.encode(call, token: number, deadline: .distantFuture)
