@@ -28,7 +28,7 @@ enum Optimization {
     var flags: [String] {
         switch self {
         case .speed: []
-        // These loop passes take a sixteenth of the compile time, and such code has no tight loops.
+        // These loop passes take a sixteenth of the compile time, and such code spends little time in tight loops.
         case .size: ["-Osize", "-Xllvm", "-sil-disable-pass=loop-invariant-code-motion,bcopts,arc-sequence-opts,loop-rotate,loop-unroll"]
         case .off: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
