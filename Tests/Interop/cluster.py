@@ -18,6 +18,7 @@ from kafka.admin import KafkaAdminClient
 
 from administration import result
 from broker import eventually, free_port, needletail
+from end_offsets import end_offset, is_end
 from ensemble import Ensemble, NeedletailServer
 
 T = TypeVar("T")
@@ -203,6 +204,7 @@ class Cluster(Ensemble):
         config = {"group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True, "check.crcs": True}
         with Consumer(self.client_config(config | {"fetch.wait.max.ms": 10})) as consumer:
             consumer.list_topics(topic, timeout=10)
+            ends = {index: end_offset(consumer, topic, index) for index in found}
             consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in found])
             while unfinished:
                 message = consumer.poll(30)
@@ -210,7 +212,7 @@ class Cluster(Ensemble):
                 error, partition = message.error(), message.partition() or 0
                 if error is None:
                     found[partition].append(message)
-                elif error.code() == KafkaError._PARTITION_EOF:
+                elif is_end(message, ends[partition]):
                     unfinished.discard(partition)
         return found
 

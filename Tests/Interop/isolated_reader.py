@@ -30,6 +30,8 @@ def read(client: str, isolation: str, bootstrap: str, topics: list[str], seconds
 def _read_librdkafka(isolation: str, bootstrap: str, found: dict[str, list[Any]], deadline: float) -> set[str]:
     from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 
+    from end_offsets import end_offset, is_end
+
     config: dict[str, Any] = {
         "bootstrap.servers": bootstrap,
         "group.id": "unused",
@@ -43,13 +45,15 @@ def _read_librdkafka(isolation: str, bootstrap: str, found: dict[str, list[Any]]
     unfinished = set(found)
     with Consumer(config) as consumer:
         consumer.list_topics(timeout=30)
+        ends = {topic: end_offset(consumer, topic, 0) for topic in found}
         consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING) for topic in found])
         while unfinished and time.monotonic() < deadline:
             if (m := consumer.poll(0.1)) is None:
                 continue
             if error := m.error():
                 assert error.code() == KafkaError._PARTITION_EOF, f"{m.topic()}: {error}"
-                unfinished.discard(str(m.topic()))
+                if is_end(m, ends[str(m.topic())]):
+                    unfinished.discard(str(m.topic()))
             else:
                 found[str(m.topic())].append((m.offset(), m.timestamp()[1], m.key(), m.value(), m.headers() or []))
     return unfinished

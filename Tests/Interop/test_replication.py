@@ -11,6 +11,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from broker import eventually, needletail
+from end_offsets import end_offset, is_end
 from ensemble import is_reference
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no topics")
@@ -134,6 +135,7 @@ def read(servers: str, topic: str) -> dict[int, dict[int, int]]:
     consumer = Consumer({
         "bootstrap.servers": servers, "group.id": "none", "auto.offset.reset": "earliest", "enable.partition.eof": True,
         "enable.auto.commit": False, "log_level": 0})
+    ends = [end_offset(consumer, topic, index) for index in range(PARTITIONS)]
     consumer.assign([TopicPartition(topic, index, 0) for index in range(PARTITIONS)])
     found: dict[int, dict[int, int]] = defaultdict(dict)
     ended: set[int] = set()
@@ -144,7 +146,7 @@ def read(servers: str, topic: str) -> dict[int, dict[int, int]]:
         if message is None:
             continue
         if message.error():
-            if message.error().name() == "_PARTITION_EOF":
+            if is_end(message, ends[message.partition()]):
                 ended.add(message.partition())
             continue
         ended.discard(message.partition())

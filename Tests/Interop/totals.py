@@ -15,22 +15,29 @@ import sys
 import time
 from collections import Counter
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+
+from end_offsets import end_offset, is_end
 
 PARTITIONS = 6
 
 
 def read_totals(bootstrap: str, topic: str, partition: int) -> Counter:
     """The totals that were committed, of the customers whose orders are in that partition."""
-    reader = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused", "isolation.level": "read_committed", "enable.partition.eof": True,
-                       "log_level": 0})
-    reader.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
+    config = {"bootstrap.servers": bootstrap, "group.id": "unused", "log_level": 0}
+    # The end is taken at read_uncommitted, because the marker of a committed transaction may not have reached this partition yet.
+    with Consumer(config | {"isolation.level": "read_uncommitted"}) as reader:
+        end = end_offset(reader, topic, partition)
     totals = Counter()
-    while (message := reader.poll(30)) and not message.error():
-        totals[message.key()] = int(message.value())
-    reader.close()
-    return totals
+    with Consumer(config | {"isolation.level": "read_committed", "enable.partition.eof": True}) as reader:
+        reader.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
+        while message := reader.poll(30):
+            if is_end(message, end):
+                return totals
+            if not message.error():
+                totals[message.key()] = int(message.value())
+    raise KafkaException(KafkaError(KafkaError._TIMED_OUT, f"cannot read partition {partition} of {topic} up to offset {end}"))
 
 
 class Worker:
