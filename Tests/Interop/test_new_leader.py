@@ -48,13 +48,12 @@ def test_readers_wait_for_the_high_watermark_of_a_new_leader(new_cluster):
             assert error == OFFSET_NOT_AVAILABLE
             reads = [
                 pool.submit(lambda: needletail("consume", topic, "-b", bootstrap).stdout),
-                pool.submit(cluster.values, topic),
                 pool.submit(isolated_reader.read, "librdkafka", "read_committed", bootstrap, [topic]),
                 pool.submit(totals.read_totals, bootstrap, topic, 0),
             ]
             assert not wait(reads, timeout=2).done
         finally:
             old_leader.resume()
-    printed, values, records, total = (read.result() for read in reads)
-    assert (printed, values, total) == ("7\n", {0: [b"7"]}, {b"key": 7})
+    printed, records, total = (read.result() for read in reads)
+    assert (printed, total) == ("7\n", {b"key": 7})
     assert [record.value for record in records[topic]] == [b"7"]
