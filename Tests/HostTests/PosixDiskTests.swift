@@ -109,6 +109,16 @@ struct PosixDiskTests {
         _ = try disk()
     }
 
+    @Test func `a refused lock closes its descriptor only once`() throws {
+        let first = try disk()
+        errno = 0
+        let second = try? PosixDisk(directory.path)
+        // A second close fails, or closes a descriptor that another thread has just opened.
+        let code = errno
+        #expect(second == nil && code != EBADF)
+        withExtendedLifetime(first) {}
+    }
+
     @Test func `a directory that was let go of is another's, and not touched any more`() throws {
         let first = try disk()
         let file = try first.open("a", .create)

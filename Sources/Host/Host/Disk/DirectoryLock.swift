@@ -13,7 +13,8 @@ struct DirectoryLock: ~Copyable {
     @_optimize(none)
     init(directory: String) throws(DiskError) {
         let path = "\(directory)/\(Self.fileName)"
-        descriptor = nt_open(path, 1, 0)
+        // Stored last: once it is stored, a throw runs `deinit`, which would close it a second time.
+        let descriptor = nt_open(path, 1, 0)
         guard descriptor >= 0 else { throw PosixDisk.error("open", path) }
         guard nt_lock_file(descriptor) == 0 else {
             let code = errno
@@ -29,6 +30,7 @@ struct DirectoryLock: ~Copyable {
         let text = "\(getpid())\n"
         _ = ftruncate(descriptor, 0)
         _ = text.withCString { pwrite(descriptor, $0, strlen($0), 0) }
+        self.descriptor = descriptor
     }
 
     /// Unlocked too: a child of this process that has not come to its exec yet would else hold the lock on.
