@@ -73,3 +73,17 @@ def test_a_follower_logs_why_it_stalls_and_then_starts_inside_a_batch(new_cluste
     away.properties = healthy
     return_as_leader(cluster, away)
     assert [message.offset() for message in cluster.read("t")[0]] == [6, 7, 8, 9]
+
+
+def test_a_follower_rejoins_an_idle_partition_whose_log_start_and_end_have_both_moved(new_cluster):
+    cluster = new_cluster(3).start()
+    away = cluster.servers[2]
+    cluster.create("t", [[3, 1, 2]])
+    write_batch(cluster, {"deleted": "1"})
+    away.stop()
+    write_batch(cluster, {"kept": "1"})
+    admin = AdminClient(cluster.client_config())
+    result(admin.delete_records([TopicPartition("t", 0, 1)]))
+
+    return_as_leader(cluster, away)
+    assert contents(cluster) == [(b"kept", b"1")]

@@ -165,12 +165,10 @@ extension DataLoop {
             }
         }
         followings.stalls.clear(.partition(partition.key))
-        if part.logStartOffset > place.startOffset {
-            adjust(.beginAt(part.logStartOffset), copy, session)
-        } else if session.catchesUp {
-            session.setCaughtUp(partition.key, partition.logEnd >= part.highWatermark)
-            joinIfCaughtUp(partition.key, session)
-        }
+        // Also before an adjustment: on an idle partition this is the last response, and nothing else would fsync the records.
+        if session.catchesUp { session.setCaughtUp(partition.key, partition.logEnd >= part.highWatermark) }
+        if part.logStartOffset > place.startOffset { return adjust(.beginAt(part.logStartOffset), copy, session) }
+        joinIfCaughtUp(partition.key, session)
     }
 
     /// It is in sync once all of it is on stable storage, and others wait for it from then on. One that is held waits for its throttle first.
