@@ -1,3 +1,4 @@
+import Glibc
 import Loops
 import Partitions
 import Testing
@@ -31,5 +32,19 @@ struct WorkPoolStallTests {
         isReleased.withLock { $0 = true }
         isReleased.wakeAll()
         #expect(pool.stop(by: deadline))
+    }
+
+    @Test func `a long step is stalled only while its thread uses no CPU`() {
+        func cpuMs() -> Int {
+            var time = timespec()
+            clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+            return time.tv_sec * 1000 + time.tv_nsec / 1_000_000
+        }
+        let start = Instant(nanoseconds: 0)
+        var step = StallDetector(at: start)
+        let before = cpuMs()
+        while cpuMs() < before + 30 {}
+        let stalls = [250, 499, 500].map { step.isStalled(at: start.adding(milliseconds: $0)) }
+        #expect(stalls == [false, false, true])
     }
 }

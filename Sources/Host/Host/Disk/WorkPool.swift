@@ -14,11 +14,15 @@ package final class WorkPool: Sendable {
         var head = 0
         var threads: [HostThread] = []
         var isStopping = false
-        /// When the current step of each busy thread counts as stalled.
-        var stallsAt: [Int: Instant] = [:]
+        /// The current step of each busy thread.
+        var steps: [Int: StallDetector] = [:]
 
-        var idleThreads: Int { threads.count - stallsAt.count }
+        var idleThreads: Int { threads.count - steps.count }
         var queued: Int { queue.count - head }
+
+        mutating func runningSteps(at now: Instant) -> Int {
+            Array(steps.keys).count { !steps[$0]!.isStalled(at: now) }
+        }
 
         mutating func takeNext() -> WorkRequest? {
             guard head < queue.count else { return nil }
@@ -36,7 +40,6 @@ package final class WorkPool: Sendable {
         }
     }
 
-    private static let stallMs: Int64 = 250
     private static let spareThreadsMax = 16
 
     private let threadsMax: Int
@@ -98,14 +101,14 @@ package final class WorkPool: Sendable {
 
     /// - Returns: nil when the pool ends.
     private func next(for thread: Int) -> WorkRequest? {
-        state.withLock { $0.stallsAt[thread] = nil }
+        state.withLock { $0.steps[thread] = nil }
         while state.wait({ $0.isStopping ? false : $0.queued > 0 ? true : nil }) {
-            let recheck = SystemClock.instant().adding(milliseconds: Self.stallMs)
+            let recheck = SystemClock.instant().adding(milliseconds: StallDetector.windowMs)
             let taken = state.wait(by: recheck) { state -> WorkRequest?? in
                 if state.queued == 0 || state.isStopping { return .some(nil) }
                 let now = SystemClock.instant()
-                guard state.stallsAt.values.count(where: { $0 > now }) < threadsMax else { return nil }
-                state.stallsAt[thread] = now.adding(milliseconds: Self.stallMs)
+                guard state.runningSteps(at: now) < threadsMax else { return nil }
+                state.steps[thread] = StallDetector(at: now)
                 let request = state.takeNext()
                 addThreadIfNeeded(&state)
                 // An idle thread must watch the rest of the queue in case this step stalls.
