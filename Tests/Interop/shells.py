@@ -98,6 +98,10 @@ class JavaShell(Shell):
     def watch_recursively(self, path: str) -> None:
         self.say(f"addWatch -m PERSISTENT_RECURSIVE {path}")
         # The command says nothing; the next one's answer shows that it is done.
+        self.round_trip(path)
+
+    def round_trip(self, path: str) -> None:
+        """Returns when the server has handled the shell's earlier requests."""
         self.say(f"stat {path}")
         self.wait(r"^numChildren = \d+$")
 

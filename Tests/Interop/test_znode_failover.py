@@ -100,6 +100,8 @@ def test_recursive_watches_of_java_survive_too(trio, open_shell):
             dead = server_of(trio, shell.session)
             dead.kill()
             server_of(trio, shell.session, 15)
+            # The client sets its watches again after it connects, and a persistent watch does not report what it missed.
+            shell.round_trip("/tree")
             python.retry(python.ensure_path, f"/tree/{number}/deep")
             shell.wait(JavaShell.created.format(path=f"/tree/{number}/deep"))
             dead.start()

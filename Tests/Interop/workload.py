@@ -81,7 +81,9 @@ class GroupConsumer(Worker):
 
     def work(self) -> None:
         config = {"group.id": "workload", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
-        with Consumer(self.cluster.client_config(config | {"heartbeat.interval.ms": 500})) as consumer:
+        # librdkafka 2.16 retries offset validation at a dead leader until its next periodic metadata refresh.
+        refresh = {"topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000}
+        with Consumer(self.cluster.client_config(config | refresh | {"heartbeat.interval.ms": 500})) as consumer:
             consumer.subscribe(["events"])
             seen: set[int] = set()
             while not self.stopping.is_set():
