@@ -34,7 +34,7 @@ struct WorkPoolStallTests {
         #expect(pool.stop(by: deadline))
     }
 
-    @Test func `a long step is stalled only while its thread uses no CPU`() {
+    @Test func `a step is stalled when its thread uses no CPU, or after two seconds`() {
         func cpuMs() -> Int {
             var time = timespec()
             clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
@@ -44,6 +44,9 @@ struct WorkPoolStallTests {
         var step = StallDetector(at: start)
         let before = cpuMs()
         while cpuMs() < before + 30 {}
+        var busy = step
+        let busyStalls = [1999, 2000].map { busy.isStalled(at: start.adding(milliseconds: $0)) }
+        #expect(busyStalls == [false, true])
         let stalls = [250, 499, 500].map { step.isStalled(at: start.adding(milliseconds: $0)) }
         #expect(stalls == [false, false, true])
     }
