@@ -28,6 +28,10 @@ extension Partition {
         _ report: FollowerReport, of follower: BrokerID, currentEpoch: LeaderEpoch, lastFetchedEpoch: LeaderEpoch, at now: Instant
     ) -> Heard {
         standing.withLock { standing in
+            // The follower may have newer metadata. If ours arrives before the read, it gets no error and does not report again.
+            if currentEpoch > standing.leaderEpoch || currentEpoch == standing.leaderEpoch && !standing.isFollower(follower) {
+                return Heard(isDueAgain: true)
+            }
             guard standing.refusal(id, epoch: currentEpoch) == nil, let reader = standing.reader,
                 case .same = Self.agreement(of: reader, standing.leaderEpoch, with: lastFetchedEpoch, upTo: report.end)
             else { return Heard() }

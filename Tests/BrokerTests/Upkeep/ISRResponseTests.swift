@@ -41,6 +41,19 @@ struct ISRResponseTests {
         ).proposal
     }
 
+    @Test func `a report from a follower with newer metadata is kept for the next request`() {
+        func isKept(from follower: BrokerID, epoch: LeaderEpoch) -> Bool {
+            let report = FollowerReport(end: partition.logEnd, durable: partition.logEnd)
+            return partition.heard(
+                report, of: follower, currentEpoch: epoch, lastFetchedEpoch: .unknown, at: harness.now.instant
+            ).isDueAgain
+        }
+        commit(state(1000, isr: [1, 2, 3]))
+        #expect(isKept(from: 2, epoch: 1))
+        #expect(isKept(from: 4, epoch: 0))
+        #expect(!isKept(from: 2, epoch: 0))
+    }
+
     private func append() throws {
         var batch = makeBatch(["a"])
         try batch.withUnsafeMutableBytes { bytes in

@@ -165,7 +165,7 @@ extension DataLoop {
             }
         }
         followings.stalls.clear(.partition(partition.key))
-        // Also before an adjustment: on an idle partition this is the last response, and nothing else would fsync the records.
+        // Also before an adjustment: on an idle partition this is the last response, and the records still need an fsync.
         if session.catchesUp { session.setCaughtUp(partition.key, partition.logEnd >= part.highWatermark) }
         if part.logStartOffset > place.startOffset { return adjust(.beginAt(part.logStartOffset), copy, session) }
         joinIfCaughtUp(partition.key, session)
