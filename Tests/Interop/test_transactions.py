@@ -7,7 +7,6 @@ import subprocess
 import threading
 import time
 from collections import Counter
-from concurrent.futures import Future
 from pathlib import Path
 
 import aiokafka
@@ -19,6 +18,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 import totals
 from broker import eventually, needletail
 from ensemble import is_reference
+from kafka_python_copier import copy_with_kafka_python
 from wire import PRODUCE, Connection, batch, frame, produce_body
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no transactions")
@@ -83,42 +83,6 @@ def copy_with_confluent(bootstrap: str, is_over) -> None:
             producer.commit_transaction(20)
     finally:
         consumer.close()
-
-
-def with_deadline(call, *arguments) -> None:
-    """kafka-python 3.0.12 drops a transactional request if connecting to the coordinator fails, and then waits for it forever."""
-    outcome = Future()
-
-    def run():
-        try:
-            outcome.set_result(call(*arguments))
-        except Exception as error:
-            outcome.set_exception(error)
-
-    threading.Thread(target=run, daemon=True).start()
-    outcome.result(10)
-
-
-def copy_with_kafka_python(bootstrap: str, is_over) -> None:
-    consumer = kafka.KafkaConsumer("source", bootstrap_servers=bootstrap, group_id="copiers", auto_offset_reset="earliest", enable_auto_commit=False,
-                                   isolation_level="read_committed", session_timeout_ms=6000, heartbeat_interval_ms=500)
-    producer = kafka.KafkaProducer(bootstrap_servers=bootstrap, transactional_id="copier", transaction_timeout_ms=10_000)
-    try:
-        with_deadline(producer.init_transactions)
-        while not is_over():
-            found = consumer.poll(200, max_records=50)
-            if not found:
-                continue
-            producer.begin_transaction()
-            for messages in found.values():
-                for message in messages:
-                    producer.send("target", message.value, partition=message.partition)
-            offsets = {place: kafka.OffsetAndMetadata(messages[-1].offset + 1, "", -1) for place, messages in found.items()}
-            with_deadline(producer.send_offsets_to_transaction, offsets, consumer.group_metadata())
-            with_deadline(producer.commit_transaction)
-    finally:
-        producer.close(timeout=1)
-        consumer.close(autocommit=False)
 
 
 def copy_with_aiokafka(bootstrap: str, is_over) -> None:
