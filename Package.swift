@@ -47,6 +47,12 @@ struct Module {
     var path: String { modules.count { $0.layer == layer } == 1 ? "Sources/\(name)" : "Sources/\(layer.rawValue)/\(name)" }
 }
 
+/// What every module with request handlers uses.
+let handling = ["Vocabulary", "Metadata", "Wire", "Messages", "Partitions", "Loops", "Requests"]
+let coordinating = ["Coordinators", "Records", "CommitLog", "Replication", "CoordinatorRuntime"]
+/// These do not depend on each other, so they compile in parallel.
+let apis = ["DataAPIs", "GroupAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs"]
+
 let modules: [Module] = [
     Module(layer: .base, name: "Vocabulary"),
     Module(layer: .base, name: "CChecksums", kind: .c),
@@ -73,7 +79,7 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Coordination", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
-    Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "CRegex"], packages: ["HeapModule"]),
+    Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "CRegex"], packages: ["HeapModule"]),
     Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
@@ -81,28 +87,35 @@ let modules: [Module] = [
 
     Module(layer: .broker, name: "Partitions", uses: ["Vocabulary", "Metadata", "Ports", "Records", "Journal", "CommitLog"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Loops", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Ports", "CommitLog", "Partitions"]),
+    Module(layer: .broker, name: "Loops", uses: ["Vocabulary", "Metadata", "Coordinators", "Wire", "Messages", "Ports", "CommitLog", "Partitions"],
+         packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Quorum", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
                                 "CommitLog", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Serving", uses: ["Vocabulary", "Metadata", "Coordinators", "Groups", "Transactions", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Client", "Partitions",
-                                 "Loops"],
+    Module(layer: .broker, name: "Upkeep", optimization: .size, uses: ["Vocabulary", "Metadata", "Records", "Ports", "Journal", "CommitLog", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Upkeep", optimization: .size, uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Records", "Ports", "Journal", "CommitLog", "Partitions", "Loops",
-                                "Serving"],
+    Module(layer: .broker, name: "Requests", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Ports", "Client", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Broker", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Ports", "Journal", "CommitLog", "Partitions", "Loops", "Quorum",
-                                "Znodes", "Serving", "Upkeep"]),
+    Module(layer: .broker, name: "Replication", uses: handling + ["Ports", "Journal", "CommitLog", "Client"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "CoordinatorRuntime", optimization: .size, uses: handling + ["Coordinators", "Records", "CommitLog", "Replication"]),
+    Module(layer: .broker, name: "DataAPIs", uses: handling + ["Coordinators", "Records", "Ports", "CommitLog", "Client", "Replication"],
+         packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "GroupAPIs", optimization: .size, uses: handling + coordinating + ["Groups"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "TransactionAPIs", optimization: .size, uses: handling + coordinating + ["Transactions"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "ClusterAPIs", optimization: .size, uses: handling, packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "AdminAPIs", optimization: .off, uses: handling + ["Consensus", "Quorum", "Upkeep"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "Broker", optimization: .size,
+         uses: handling + apis + ["Consensus", "Coordination", "Groups", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime"]),
 
-    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Ports", "Messages", "Partitions", "Loops", "Serving", "Upkeep", "Broker"],
+    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
          packages: ["Logging"]),
     Module(layer: .host, name: "Server", optimization: .off,
          uses: ["Vocabulary", "CLinux", "CEvent", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Host"],
          packages: ["Logging"]),
 
-    Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Serving", "Upkeep", "Broker", "Wire", "Messages",
+    Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
                                     "ZooKeeper", "Consensus", "Coordination", "Metadata"],
          packages: ["HashTreeCollections"]),
 
@@ -143,10 +156,10 @@ let tests: [(name: String, uses: [String])] = [
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
     ("ClientTests", ["Client", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
-    ("BrokerTests", ["Partitions", "Loops", "Quorum", "Znodes", "Serving", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
+    ("BrokerTests", apis + ["Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("HostTests", ["Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Serving", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
+    ("HostTests", ["Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
 
 /// Directories of data that tests read in place.

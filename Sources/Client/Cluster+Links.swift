@@ -1,3 +1,4 @@
+import Messages
 import Vocabulary
 
 /// Opening, losing and filling links.
@@ -93,6 +94,15 @@ extension Cluster {
         min(settings.backoffMaxMs, settings.backoffMinMs << Int64(min(max(failures - 1, 0), 16)))
     }
 
+    /// Behind a shared address any broker may accept the connection, so the first request names the intended one.
+    private func hello(to target: Target, at address: Endpoint) -> ApiVersionsRequest {
+        var hello = ApiVersionsRequest()
+        if case .broker(let id) = target, view.brokers.keys.contains(where: { $0 != id && endpoint(of: .broker($0)) == address }) {
+            hello.nodeId = id.value
+        }
+        return hello
+    }
+
     /// Opens a link wherever calls wait for one and the backoff is over.
     mutating func connectWhereWanted(at now: Instant) {
         for (target, peer) in peers.sorted(by: { order($0.key) < order($1.key) })
@@ -106,7 +116,7 @@ extension Cluster {
             }
             lastLink += 1
             let id = LinkID(lastLink)
-            links[id] = Link(id: id, endpoint: endpoint, clientID: settings.clientID)
+            links[id] = Link(id: id, endpoint: endpoint, clientID: settings.clientID, hello: hello(to: target, at: endpoint))
             owners[id] = target
             peers[target]!.link = id
             peers[target]!.retryAt = now.adding(milliseconds: settings.connectTimeoutMs)

@@ -1,4 +1,4 @@
-import Messages
+package import Messages
 package import Vocabulary
 import Wire
 
@@ -29,7 +29,7 @@ package struct Link: Sendable {
     package private(set) var state = State.connecting
     package private(set) var offered = OfferedVersions()
     private let clientID: String
-    private let software: String
+    private let hello: ApiVersionsRequest
     private var nextCorrelationID: Int32 = 0
     private var waiting: [Waiting] = []
     private var answered = 0  // How many at the front of `waiting` are done; cut off now and then.
@@ -38,12 +38,12 @@ package struct Link: Sendable {
     package static let greetingToken = -1
     private static let apiVersionsKey: Int16 = 18
 
-    /// - Parameter software: what the broker is told that we are (KIP-511).
-    package init(id: LinkID, endpoint: Endpoint, clientID: String, software: String = "needletail") {
+    /// - Parameter hello: the first request. The software name and version are filled in if they are empty.
+    package init(id: LinkID, endpoint: Endpoint, clientID: String, hello: ApiVersionsRequest = ApiVersionsRequest()) {
         self.id = id
         self.endpoint = endpoint
         self.clientID = clientID
-        self.software = software
+        self.hello = hello
     }
 
     package var waitingCount: Int { waiting.count - answered }
@@ -55,19 +55,20 @@ package struct Link: Sendable {
     package mutating func opened(deadline: Instant) -> [UInt8] {
         invariant(state == .connecting, "\(id) opened twice")
         state = .negotiating
-        return greeting(versionMax: 3, deadline: deadline)
+        // Version 5 names the broker that the connection is meant for (KIP-1242).
+        return greeting(versionMax: hello.nodeId < 0 ? 3 : 5, deadline: deadline)
     }
 
     /// The frame of a request, remembered until its answer comes.
     /// - Throws: `.unsupported` when we and the broker have no version in common.
     package mutating func encode(
-        _ call: some ClientCall, token: Int, deadline: Instant
+        _ call: some ClientCall, token: Int, deadline: Instant, clientID: String? = nil
     ) throws(ClientError) -> [UInt8] {
         invariant(state == .ready, "\(id) used before it was ready")
         guard let version = offered.choose(apiKey: call.apiKey, ours: call.versions) else {
             throw .unsupported(apiKey: call.apiKey)
         }
-        return encode(call, version: version, token: token, deadline: deadline)
+        return encode(call, version: version, token: token, deadline: deadline, clientID: clientID)
     }
 
     /// Whose answer the frame is, and where its body begins.
@@ -120,8 +121,8 @@ package struct Link: Sendable {
     }
 
     private mutating func greeting(versionMax: Int16, deadline: Instant) -> [UInt8] {
-        var request = ApiVersionsRequest()
-        request.clientSoftwareName = software
+        var request = hello
+        if request.clientSoftwareName.isEmpty { request.clientSoftwareName = "needletail" }
         request.clientSoftwareVersion = "1"
         return encode(
             MessageCall(request, versionMax: versionMax), version: versionMax, token: Self.greetingToken,
@@ -129,7 +130,7 @@ package struct Link: Sendable {
     }
 
     private mutating func encode(
-        _ call: some ClientCall, version: Int16, token: Int, deadline: Instant
+        _ call: some ClientCall, version: Int16, token: Int, deadline: Instant, clientID: String? = nil
     ) -> [UInt8] {
         let correlationID = nextCorrelationID
         nextCorrelationID &+= 1
@@ -141,6 +142,6 @@ package struct Link: Sendable {
                     // ApiVersions answers always have the old header (KIP-511).
                     flexible: version >= call.flexibleFrom && call.apiKey != Self.apiVersionsKey))
         }
-        return encodeFrame(call, version: version, correlationID: correlationID, clientID: clientID)
+        return encodeFrame(call, version: version, correlationID: correlationID, clientID: clientID ?? self.clientID)
     }
 }

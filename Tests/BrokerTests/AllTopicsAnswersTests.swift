@@ -4,9 +4,9 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import ClusterAPIs
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 /// Answers to requests for all topics are kept, and nobody can tell.
 struct AllTopicsAnswersTests {
@@ -19,10 +19,11 @@ struct AllTopicsAnswersTests {
     @Test func `an answer is made once for a topology, listener and form`() throws {
         var answers = AllTopicsAnswers()
         var made = 0
+        let response = EncodedResponse(MetadataResponse(), for: .of(apiKey: MetadataRequest.apiKey, version: 9))
         func ask(_ form: AllTopicsAnswers.Form, _ topologyVersion: UInt64) {
-            _ = answers.frame(form, topologyVersion: topologyVersion) {
+            _ = answers.response(form, topologyVersion: topologyVersion) {
                 made += 1
-                return [1, 2, 3]
+                return response
             }
         }
         var wide = all
@@ -34,7 +35,7 @@ struct AllTopicsAnswersTests {
         #expect(made == 4)
         ask(forms[0], 2)
         #expect(made == 5)
-        #expect(answers.byteCount == 3, "those of the topology before are gone")
+        #expect(answers.byteCount == response.frame.count, "those of the topology before are gone")
     }
 
     @Test func `what is kept has a limit`() throws {
@@ -42,7 +43,10 @@ struct AllTopicsAnswersTests {
         for version in 1...12 as ClosedRange<Int16> {
             let form = try #require(AllTopicsAnswers.Form(all, version: version, listener: "A"))
             let size = version == 6 ? AllTopicsAnswers.bytesMax + 1 : AllTopicsAnswers.bytesMax / 3
-            #expect(answers.frame(form, topologyVersion: 1) { [UInt8](repeating: 0, count: size) }.count == size)
+            var response = SyncGroupResponse()
+            response.assignment = [UInt8](repeating: 0, count: size - 14)
+            let encoded = EncodedResponse(response, for: .of(apiKey: SyncGroupRequest.apiKey, version: 0))
+            #expect(answers.response(form, topologyVersion: 1) { encoded }.frame.count == size)
             #expect((1...AllTopicsAnswers.bytesMax).contains(answers.byteCount))
         }
     }

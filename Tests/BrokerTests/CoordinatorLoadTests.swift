@@ -1,11 +1,13 @@
 import Messages
 import Metadata
 import Testing
+import TransactionAPIs
 import Vocabulary
 
+@testable import Broker
+@testable import CoordinatorRuntime
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 extension LoopHarness {
     /// In the cluster's metadata, too, which coordinators look at.
@@ -69,7 +71,7 @@ struct CoordinatorLoadTests {
         harness.loops[0].deliver(.producerIDs(5000..<6000), now: harness.now)
         harness.settle()
         #expect(try begun() == ErrorCode.none)
-        #expect(harness.loops[0].shards.loadWaits.keys.isEmpty)
+        #expect(!harness.loops[0].services.transactions.runtime.hasWaitingRequests)
     }
 
     @Test func `they are refused when it takes too long`() throws {

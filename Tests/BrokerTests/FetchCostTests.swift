@@ -2,9 +2,10 @@ import Messages
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Requests
 
 /// A fetch costs what moved, not what its session holds.
 struct FetchCostTests {
@@ -27,7 +28,7 @@ struct FetchCostTests {
         var next = FetchRequest()
         next.sessionId = try harness.ask(request, from: consumer).sessionId
         #expect(next.sessionId != 0)
-        let before = harness.loops[0].counters.fetchLooks
+        let before = harness.loops[0].loop.counters.fetchLooks
         let rounds = 50
         for round in 0..<rounds {
             next.sessionEpoch = Int32(round + 1)
@@ -40,7 +41,7 @@ struct FetchCostTests {
             let answer = try #require(try harness.answer(to: FetchRequest.self, from: consumer))
             #expect(answer.responses.map(\.topicId) == [busy.id])
         }
-        #expect(harness.loops[0].counters.fetchLooks - before <= UInt64(3 * rounds))
+        #expect(harness.loops[0].loop.counters.fetchLooks - before <= UInt64(3 * rounds))
     }
 
     @Test func `a partition that nobody knows does not end the long poll of the others`() throws {

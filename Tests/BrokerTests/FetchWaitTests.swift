@@ -3,9 +3,11 @@ import Messages
 import Testing
 import Vocabulary
 
+@testable import Broker
+@testable import DataAPIs
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Requests
 
 struct FetchWaitTests {
     let harness = LoopHarness(loops: 2)
@@ -54,8 +56,11 @@ struct FetchWaitTests {
         let topic = try harness.addTopic("t")
         let consumer = harness.connect()
         harness.send(makeFetch(topic, from: 0, maxWaitMs: 500), from: consumer)
-        let wait = try #require(consumer.connection.client.waitingFetch)
-        _ = consumer.loop.timers.set(harness.now.instant.adding(milliseconds: 100), .newsDue(wait))
+        let wait = try #require(consumer.connection.client.delayedRequest as? FetchWait)
+        consumer.loop.loop.timers.schedule(at: harness.now.instant.adding(milliseconds: 100)) {
+            wait.isHurried = true
+            consumer.loop.observer(FetchHandler.self).resume(wait)
+        }
         harness.advance(milliseconds: 1_000)
         #expect(try answer(consumer) == [])
         #expect(try answer(consumer) == nil)
@@ -78,10 +83,10 @@ struct FetchWaitTests {
         let consumer = harness.connect()
         let producer = harness.connect()
         harness.send(makeFetch(topic, from: 0, maxWaitMs: 500), from: consumer)
-        #expect(harness.loops[0].fetches.count == 1)
+        #expect(harness.loops[0].observer(FetchHandler.self).consumerWatchCount == 1)
         harness.loops[0].closed(consumer.connection)
-        #expect(harness.loops[0].fetches.count == 0)
-        #expect(harness.loops[0].timers.count == 0)
+        #expect(harness.loops[0].observer(FetchHandler.self).consumerWatchCount == 0)
+        #expect(harness.loops[0].loop.timers.count == 0)
         _ = try harness.ask(makeProduce(topic, makeBatch(["a"])), from: producer)
     }
 

@@ -2,7 +2,7 @@ import Partitions
 import Testing
 import Vocabulary
 
-@testable import Serving
+@testable import DataAPIs
 
 struct FollowerFetchSetTests {
     @Test(arguments: [12, 14, 15] as [Offset])

@@ -8,9 +8,9 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 /// Data loops over an in-memory disk and a clock that stands still until told: what the host does, in one thread.
 final class LoopHarness {
@@ -258,5 +258,21 @@ final class LoopHarness {
                 peer.connection.output.consume(region.byteCount)
             }
         }
+    }
+}
+
+extension DataLoop {
+    /// The part of that type among those that wait for partitions.
+    func observer<Observer>(_ type: Observer.Type) -> Observer {
+        let observers = Mirror(reflecting: Mirror(reflecting: services.writer).descendant("observers")!).children
+        return observers.lazy.compactMap { Mirror(reflecting: $0.value).descendant("value") as? Observer }.first!
+    }
+}
+
+extension RequestContext {
+    static func of(apiKey: Int16, version: Int16) -> RequestContext {
+        RequestContext(
+            apiKey: apiKey, version: version, correlationID: 0, clientID: nil, origin: .local, receivedAt: Instant(nanoseconds: 0),
+            target: .connection(ConnectionID(loop: LoopID(0), number: 1), sequence: 0))
     }
 }

@@ -2,8 +2,9 @@ import Messages
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
-@testable import Serving
+@testable import Requests
 
 /// What `/metrics` says of requests.
 struct MetricsTests {
@@ -11,11 +12,11 @@ struct MetricsTests {
         let harness = LoopHarness()
         let peer = harness.connect()
         _ = try harness.ask(MetadataRequest(), from: peer)
-        #expect(harness.loops[0].counters.requests[3].count == 0, "how long it took is not known yet")
+        #expect(harness.loops[0].loop.counters.requests[3].count == 0, "how long it took is not known yet")
         harness.advance(milliseconds: 3)
         _ = try harness.ask(MetadataRequest(), from: peer)
         harness.advance(milliseconds: 2)
-        let counted = harness.loops[0].counters.requests[3]
+        let counted = harness.loops[0].loop.counters.requests[3]
         #expect(counted.count == 2)
         #expect(counted.nanoseconds == 5_000_000)
         #expect(counted.buckets.values.reduce(0, +) == 2)
@@ -30,8 +31,8 @@ struct MetricsTests {
         harness.advance(milliseconds: 40)
         harness.releaseSyncs()
         harness.advance(milliseconds: 0)
-        #expect(harness.loops[0].counters.requests[0].count == 1)
-        #expect(harness.loops[0].counters.requests[0].nanoseconds == 40_000_000)
+        #expect(harness.loops[0].loop.counters.requests[0].count == 1)
+        #expect(harness.loops[0].loop.counters.requests[0].nanoseconds == 40_000_000)
     }
 
     @Test func `requests that the control loop answers are counted too`() throws {
@@ -40,7 +41,7 @@ struct MetricsTests {
         _ = try harness.ask(InitProducerIdRequest(), version: 0)
         harness.advance(milliseconds: 1)
         for api in [ApiKey.createTopics, .initProducerId] {
-            #expect(harness.loop.counters.requests[Int(api.rawValue)].count == 1)
+            #expect(harness.loop.loop.counters.requests[Int(api.rawValue)].count == 1)
         }
     }
 
@@ -52,6 +53,6 @@ struct MetricsTests {
         request.topicData[0].partitionData.append(request.topicData[0].partitionData[0])
         request.topicData[0].partitionData[1].index = 9
         _ = try harness.ask(request, from: peer)
-        #expect(harness.loops[0].counters.produceErrors == 2)
+        #expect(harness.loops[0].loop.counters.produceErrors == 2)
     }
 }

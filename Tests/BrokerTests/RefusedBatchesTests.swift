@@ -5,9 +5,9 @@ import Records
 import Testing
 import Vocabulary
 
+@testable import DataAPIs
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 /// Idempotent producers have several batches under way. When one is refused for now, and what it was refused for ends before the next one
 /// comes, that one must not get ahead: librdkafka would take the first for written, or send it anew under another epoch.

@@ -4,9 +4,9 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 /// Kafka finishes a connection's request before it begins the next.
 struct RequestOrderTests {

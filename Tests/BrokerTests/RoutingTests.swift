@@ -2,8 +2,8 @@ import Messages
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
-@testable import Serving
 
 struct RoutingTests {
     let harness = LoopHarness { $0.socketRequestMaxBytes = 1 << 20 }
@@ -108,9 +108,7 @@ struct RoutingTests {
 
     @Test func `another loop has one request of a connection at a time`() throws {
         let peer = harness.connect()
-        var request = InitProducerIdRequest()
-        request.transactionalId = nil
-        var frames = (1...3).map { LoopHarness.frame(request, version: 4, correlationID: $0) }
+        var frames = (1...3).map { LoopHarness.frame(CreateTopicsRequest(), version: 4, correlationID: $0) }
         while !frames.isEmpty {
             var bytes = frames.flatMap { $0 }
             let consumed = bytes.withUnsafeMutableBytes {
@@ -121,8 +119,8 @@ struct RoutingTests {
             let posted = peer.loop.takeOutbound()
             #expect(posted.count == 1)
             guard case .post(.control(.request(let request)))? = posted.first else { return }
-            let answer = request.ticket.frame(InitProducerIdResponse())
-            peer.loop.deliver(.reply(request.ticket, answer), now: harness.now)
+            let answer = EncodedResponse(CreateTopicsResponse(), for: request.context)
+            peer.loop.deliver(.response(answer, for: request.context), now: harness.now)
             #expect(peer.connection.wantsRead)
         }
     }

@@ -2,7 +2,7 @@ import Testing
 import Vocabulary
 
 @testable import Loops
-@testable import Serving
+@testable import Requests
 
 struct TimerWheelTests {
     private func at(_ milliseconds: Int64) -> Instant { Instant(nanoseconds: milliseconds * 1_000_000) }

@@ -4,9 +4,9 @@ import Records
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 /// Batches that wait for their transaction's coordinator, which is on the same broker here.
 struct TransactionalProduceTests {

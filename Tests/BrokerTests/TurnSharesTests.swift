@@ -3,9 +3,10 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Requests
 
 /// However much a connection asks, others have their turn.
 struct TurnSharesTests {
@@ -56,7 +57,7 @@ struct TurnSharesTests {
         while resumed.count < greedy.count {
             _ = loop.takeDirty()  // Those with answers to send.
             let posted = loop.takeOutbound()
-            guard case .post(.data(.shareOut, to: loop.id))? = posted.first, posted.count == 1 else {
+            guard case .post(.data(.shareOut, to: loop.loop.id))? = posted.first, posted.count == 1 else {
                 Issue.record("nothing reminds the loop of those that wait: \(posted)")
                 return
             }

@@ -1,15 +1,18 @@
 import CommitLog
+import CoordinatorRuntime
 import Coordinators
+import GroupAPIs
 import Messages
 import Metadata
 import Records
 import SimulatedDisk
 import Testing
+import TransactionAPIs
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 struct UndecodableRecordTests {
     private let harness = LoopHarness()
@@ -62,14 +65,14 @@ struct UndecodableRecordTests {
     }
 
     private var loaded: [Int32] {
-        harness.loops[0].shards.sorted.filter { $0.machine != nil }.map(\.key.partition)
+        let services = harness.loops[0].services
+        return services.groups.runtime.loadedShards().shards.map(\.index)
+            + services.transactions.runtime.loadedShards().shards.map(\.index)
     }
 
     private var reportedCorrupt: Set<Int32> {
         var partitions: Set<Int32> = []
-        for case .worked(let load as CoordinatorLoad) in harness.control {
-            if let replica = load.corruptReplica { partitions.insert(replica.id.partition) }
-        }
+        for case .replicaCorrupt(let replica) in harness.control { partitions.insert(replica.id.partition) }
         return partitions
     }
 

@@ -2,9 +2,12 @@ import Messages
 import Testing
 import Vocabulary
 
+@testable import Broker
+@testable import DataAPIs
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Replication
+@testable import Requests
 
 /// Random lives of producers and consumers on two loops, with syncs that take their time.
 struct WaiterTests {
@@ -82,10 +85,10 @@ struct WaiterTests {
         }
         harness.releaseSyncs()
         for loop in harness.loops {
-            #expect(loop.acks.count == 0)
-            #expect(loop.fetches.count == 0)
+            #expect(loop.services.writer.commitWaitCount == 0)
+            #expect(loop.observer(FetchHandler.self).consumerWatchCount == 0)
             harness.advance(milliseconds: 1000)
-            #expect(loop.timers.count == 0)
+            #expect(loop.loop.timers.count == 0)
         }
     }
 

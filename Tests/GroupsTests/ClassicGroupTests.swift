@@ -110,7 +110,7 @@ struct ClassicGroupTests {
             request.protocols = [JoinGroupRequest.JoinGroupRequestProtocol()]
             fixture.shard.join(request, Caller(id: UInt64(index), version: 3, clientID: "c", host: ""))
         }
-        for answer in fixture.shard.takeAnswers() { members.append((answer.message as! JoinGroupResponse).memberId) }
+        for case .join(let response) in fixture.shard.takeAnswers().map(\.message) { members.append(response.memberId) }
         #expect(members.count == 10_000)
         let clock = ContinuousClock()
         let took = clock.measure {

@@ -34,7 +34,12 @@ final class Fixture {
             shard.found(lookUp)
         }
         log += shard.takeRecords()
-        for answer in shard.takeAnswers() { answers[answer.caller.id] = answer.message }
+        for answer in shard.takeAnswers() {
+            switch answer.message {
+            case .join(let response): answers[answer.caller.id] = response
+            case .sync(let response): answers[answer.caller.id] = response
+            }
+        }
     }
 
     func sleep(ms: Int64) {

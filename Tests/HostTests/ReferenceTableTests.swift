@@ -1,6 +1,8 @@
+import Broker
 import Foundation
 import Host
 import Messages
+import Requests
 import Testing
 import Vocabulary
 
@@ -11,8 +13,8 @@ import Vocabulary
 struct ReferenceTableTests {
     @Test func `the API table lists the advertised versions`() throws {
         var rows = ["| API | key | versions |", "| --- | --- | --- |"]
-        for api in ServedAPIs.all {
-            let range = ServedAPIs.advertised(api)
+        for served in APITable.served {
+            let (api, range) = (try #require(ApiKey(rawValue: served.key)), served.versions)
             let versions =
                 range.count == 1 ? "\(range.lowerBound)" : "\(range.lowerBound)–\(range.upperBound)"
             rows.append("| \(api.name) | \(api.rawValue) | \(versions) |")
@@ -52,8 +54,12 @@ struct ReferenceTableTests {
         let metrics = Metrics()
         var counters = LoopCounters()
         counters.request(ApiKey.produce.rawValue, nanoseconds: 1)
-        metrics.publish(counters, of: .coordinators)
-        metrics.publish(groupLags: [GroupLag(group: "g", topic: "t", partition: 0, committed: 0)])
+        var errors = ErrorCounts()
+        errors.add(.notLeaderOrFollower)
+        counters.add(errors, of: ApiKey.produce.rawValue)
+        metrics.publish(counters, of: LoopID(0))
+        metrics.publish(
+            groupLags: [GroupLag(group: "g", topic: "t", partition: 0, committed: 0)], of: LoopID(0))
         var process = ProcessNumbers()
         process.disks = [ProcessNumbers.Disk(name: "d", isOnline: true, availableBytes: 0)]
         let partition = PartitionNumbers(

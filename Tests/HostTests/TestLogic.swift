@@ -3,7 +3,7 @@ import Logging
 import Loops
 import Ports
 import Server
-import Serving
+import Requests
 import Synchronization
 import Vocabulary
 
@@ -40,7 +40,7 @@ final class TestLogic: LoopLogic {
     }
 
     func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
-        DataLoop.isAcceptable(frameLength: frameLength, max: requestBytesMax)
+        RequestReader.isAcceptable(frameLength: frameLength, max: requestBytesMax)
     }
 
     func received(_ connection: BrokerConnection, _ bytes: UnsafeMutableRawBufferPointer, now: Moment) -> Int
@@ -48,7 +48,7 @@ final class TestLogic: LoopLogic {
         var consumed = 0
         while connection.wantsRead, bytes.count - consumed >= 4 {
             let length = Int(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: Int32.self)))
-            guard DataLoop.isAcceptable(frameLength: length, max: requestBytesMax) else {
+            guard RequestReader.isAcceptable(frameLength: length, max: requestBytesMax) else {
                 connection.close()
                 dirty.append(connection)
                 break

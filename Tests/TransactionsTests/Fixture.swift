@@ -41,7 +41,13 @@ final class Fixture {
     func settle() {
         log += shard.takeRecords()
         endings += shard.takeEndings()
-        for answer in shard.takeAnswers() { answers[answer.caller.id] = answer.message }
+        for answer in shard.takeAnswers() {
+            switch answer.message {
+            case .initProducerID(let response): answers[answer.caller.id] = response
+            case .addPartitions(let response): answers[answer.caller.id] = response
+            case .end(let response): answers[answer.caller.id] = response
+            }
+        }
     }
 
     func sleep(ms: Int64) {

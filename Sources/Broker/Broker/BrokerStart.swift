@@ -5,6 +5,7 @@ import Metadata
 import Partitions
 package import Ports
 import Quorum
+import Requests
 package import Upkeep
 package import Vocabulary
 
@@ -64,7 +65,9 @@ package struct BrokerStart: Sendable {
         now: Moment,
         inParallel: @escaping (_ count: Int, _ body: @escaping @Sendable (Int) -> Void) -> Void
     ) -> ControlLoop {
-        ControlLoop.start(broker, opened, seed: seed ^ 0x5DEE_CE66_D1CE_4E5B, now: now, inParallel: inParallel)
+        ControlLoop(broker: broker, directories: opened, seed: seed ^ 0x5DEE_CE66_D1CE_4E5B, now: now, inParallel: inParallel) {
+            APITable.handlers(for: $0).execute
+        }
     }
 
     // MARK: - Directories

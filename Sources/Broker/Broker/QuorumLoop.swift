@@ -1,6 +1,7 @@
 import CommitLog
 package import Loops
 package import Quorum
+import Requests
 package import Vocabulary
 import Znodes
 
@@ -13,6 +14,7 @@ package final class QuorumLoop {
     package let member: QuorumMember
     let znodes: ZnodeServer
     private let turn: LoopTurn
+    private let handlers: LocalHandlers
     private let settings: ZooKeeperSettings
     private var nextConnectionID: UInt64 = 0
     private var isStopped = false
@@ -24,6 +26,7 @@ package final class QuorumLoop {
         settings = broker.config.zookeeper
         member = try QuorumMember.start(broker, directory, seed: chance.next(), turn: turn)
         znodes = ZnodeServer(member, chance: chance, turn: turn)
+        handlers = APITable.handlers(for: member, turn: turn)
     }
 
     /// Tells ZooKeeper's clients what happened in the quorum. What they ask next may make more happen.
@@ -104,7 +107,7 @@ package final class QuorumLoop {
                 settle()
             }
         case .request(let request): member.handle(request)
-        case .kafka(let request): member.handle(request)
+        case .kafka(let request): handlers.execute(request)
         }
         settle()
     }

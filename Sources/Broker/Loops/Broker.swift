@@ -1,3 +1,4 @@
+package import Coordinators
 package import Partitions
 import Ports
 import Synchronization
@@ -12,7 +13,10 @@ package final class Broker: Sendable {
     /// The log directories, in the order of `log.dirs`. The first holds the metadata log too.
     package let disks: [BrokerDisk]
     package let topology: SharedTopology
-    package let metrics = Metrics()
+    package let metrics: Metrics
+    /// Limited per broker, and shared by the coordinator shards of all loops.
+    package let offsetMemory = CoordinatorMemory()
+    package let transactionMemory = CoordinatorMemory()
     package let quorum: QuorumShared
     package let readiness: Readiness
     package let admin = AdminDesk()
@@ -24,6 +28,7 @@ package final class Broker: Sendable {
         quorum: QuorumShared = QuorumShared()
     ) {
         self.quorum = quorum
+        metrics = Metrics(offsetMemory: offsetMemory)
         readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         self.config = config
         self.clusterID = clusterID

@@ -37,6 +37,8 @@ package struct BrokerConfig: Sendable {
     package var diskThrottleFreeBytes: Int64 = 2 << 30
     /// `log.journal.max.bytes`: of each log directory's; 0: none is kept.
     package var journalBytesMax: Int64 = 256 << 20
+    /// Nil: every request is allowed.
+    package var authorizer: (any Authorizer)?
     package var quorum = QuorumSettings()
     package var zookeeper = ZooKeeperSettings()
     /// Every static property by name as the operator gave it, for DescribeConfigs and the topic defaults.
@@ -55,7 +57,7 @@ package struct BrokerConfig: Sendable {
     }
 }
 
-/// `request.forwarding`: who passes requests for partitions that another broker leads on to it.
+/// `request.forwarding`: which listeners forward requests to the partition leader or coordinator.
 package enum RequestForwarding: String, Sendable {
     /// Listeners whose clients are told one address for several brokers: they cannot reach the leader by themselves.
     case auto

@@ -121,6 +121,8 @@ package final class BrokerConnection {
         replyWritten(sequence)
     }
 
+    package func hasRepliesOutstanding(before sequence: UInt64) -> Bool { nextReply < sequence }
+
     /// A request is not answered yet.
     package var hasRepliesOutstanding: Bool { nextReply < nextRequest }
 

@@ -57,9 +57,6 @@ package struct ErrorTranslation: Sendable {
 
     package init(_ api: ApiKey, version: Int16) { self.init(apiKey: api.rawValue, version: version) }
 
-    /// No code is replaced in this version.
-    var isIdentity: Bool { !Self.rules.contains(where: applies) }
-
     package func translate(_ code: ErrorCode) -> ErrorCode {
         if code == .none { return code }
         return Self.rules.first { $0.code == code && applies($0) }?.replacement ?? code

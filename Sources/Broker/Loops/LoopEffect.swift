@@ -1,5 +1,5 @@
 package import Partitions
-import Vocabulary
+package import Vocabulary
 
 /// What a loop wants of its host.
 package enum LoopEffect: Sendable {
@@ -71,4 +71,8 @@ package struct LogLine: Sendable {
         self.message = message
         self.fields = fields
     }
+}
+
+extension TopicPartition {
+    package var logFields: [(key: String, value: String)] { [("topic", topic), ("partition", String(partition))] }
 }

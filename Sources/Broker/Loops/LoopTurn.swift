@@ -44,3 +44,11 @@ package final class LoopTurn {
         return dirty
     }
 }
+
+extension Instant {
+    /// Combines two wake-up times, where nil means never.
+    package static func earliest(_ first: Instant?, _ second: Instant?) -> Instant? {
+        guard let first, let second else { return first ?? second }
+        return min(first, second)
+    }
+}

@@ -3,7 +3,6 @@ package import Metadata
 package import Partitions
 package import Ports
 package import Vocabulary
-package import Wire
 
 /// What loops with connections are told.
 package protocol LoopMessage: Sendable {
@@ -25,18 +24,18 @@ package enum DataMessage: LoopMessage {
     case grew([Partition])
     /// Partitions that this loop is to copy have other leaders now, or none.
     case follow([Partition])
-    /// Another loop's answer to a request of this loop's connection: a whole frame.
-    case reply(ReplyTicket, [UInt8])
-    /// A request about groups or transactions, for the loop that coordinates them.
-    case coordinate(CoordinatorRequest)
-    /// What that loop says to a question of this loop's own.
-    case answered(ReplyTicket, any Message)
+    /// A request for a coordinator shard of this loop, or an internal request.
+    case request(RoutedRequest)
+    /// Another loop's response to a request from one of this loop's connections.
+    case response(EncodedResponse, for: RequestContext)
+    /// Runs a `LoopCallback`.
+    case callback(@Sendable () -> Void)
     /// Producer ids for transactions; none: the controller gave none.
     case producerIDs(Range<Int64>)
     /// This broker leads other partitions now by which groups or transactions are coordinated.
     case coordinatorsMoved
-    /// To be begun in this loop's name: it may need other brokers.
-    case work(any Work)
+    /// The scrubber needs another replica's copy of the batch at this offset. Empty: the replica has none.
+    case fetchBatch(Partition, at: Offset, from: BrokerID, LoopCallback<[UInt8]>)
     /// From the loop to itself: connections that have had their share of a turn may go on.
     case shareOut
 }
@@ -45,14 +44,20 @@ package enum DataMessage: LoopMessage {
 package enum ControlMessage: Sendable {
     case synced([SyncOutcome])
     case worked(any Work)
-    /// A request whose decision is the controller's.
-    case request(ControlRequest)
+    /// A request whose handler is on the control loop.
+    case request(RoutedRequest)
+    /// Runs a `LoopCallback`.
+    case callback(@Sendable () -> Void)
     /// A write or sync failed under another loop: what comes of that is decided here.
     case diskFailed(BrokerDisk, DiskError)
     /// That data loop needs producer ids.
     case producerIDsWanted(LoopID)
-    /// One in which groups or transactions are kept is to be made.
-    case topicWanted(String)
+    /// An idempotent producer needs an id. Nil: the controller is unavailable.
+    case nextProducerID(LoopCallback<Int64?>)
+    /// Creates topics with the default settings. The callback receives the errors by topic name.
+    case createTopics([String], LoopCallback<[ExactText: ErrorCode]>)
+    /// A coordinator found a corrupt batch while it loaded this partition.
+    case replicaCorrupt(Partition)
     /// A disk's journal needs room soon.
     case journalFills(BrokerDisk)
     /// The broker stops soon: others are to lead what it leads.
@@ -74,7 +79,7 @@ package enum QuorumMessage: LoopMessage {
     /// By the control loop, or an operator.
     case request(QuorumRequest)
     /// A Kafka client's request about the quorum itself.
-    case kafka(ControlRequest)
+    case kafka(RoutedRequest)
 }
 
 /// A message with the loop that it is for. Travels through that loop's mailbox.

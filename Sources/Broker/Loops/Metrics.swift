@@ -1,6 +1,7 @@
+package import Coordinators
 package import Partitions
 import Synchronization
-import Vocabulary
+package import Vocabulary
 
 /// What a data loop counts, in plain integers. Published a few times a second as a copy, so counting costs no lock.
 package struct LoopCounters: Sendable {
@@ -41,6 +42,8 @@ package struct LoopCounters: Sendable {
         /// From the frame's arrival until its answer was handed to the socket; waiting included.
         package var nanoseconds: UInt64 = 0
         package var buckets = InlineHistogram()
+        /// How often each error code was sent. A response has one for each partition or group that failed.
+        package var errors: [ErrorCode: UInt64] = [:]
     }
 
     package init() {}
@@ -48,6 +51,11 @@ package struct LoopCounters: Sendable {
     /// How often anything was counted that a scrape should not miss.
     package var changes: UInt64 { requestCount &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied }
     private var requestCount: UInt64 = 0
+
+    package mutating func add(_ errors: ErrorCounts, of apiKey: Int16) {
+        guard requests.indices.contains(Int(apiKey)) else { return }
+        for (code, count) in errors.entries { requests[Int(apiKey)].errors[code, default: 0] += UInt64(count) }
+    }
 
     package mutating func request(_ apiKey: Int16, nanoseconds: Int64) {
         requestCount &+= 1
@@ -147,21 +155,42 @@ package final class Metrics: Sendable {
     private let loops = Mutex<[Int: LoopCounters]>([:])
     private let controlCounters = Mutex(ControlCounters())
     private let syncCounters = Mutex(SyncCounters())
-    private let coordinatorCounters = Mutex(CoordinatorCounters())
-    private let lags = Mutex<[GroupLag]>([])
+    /// Both by loop.
+    private let coordinatorCounters = Mutex<[Int: CoordinatorCounters]>([:])
+    private let lags = Mutex<[Int: [GroupLag]]>([:])
+    private let offsetMemory: CoordinatorMemory
+
+    /// More series would overwhelm a scraper.
+    package static let groupLagsMax = 10_000
+
+    package init(offsetMemory: CoordinatorMemory = CoordinatorMemory()) { self.offsetMemory = offsetMemory }
 
     package func publish(_ counters: LoopCounters, of loop: LoopID) { loops.withLock { $0[loop.index] = counters } }
     package func publish(_ counters: ControlCounters) { controlCounters.withLock { $0 = counters } }
-    package func publish(_ counters: CoordinatorCounters) { coordinatorCounters.withLock { $0 = counters } }
-    package func publish(groupLags: [GroupLag]) { lags.withLock { $0 = groupLags } }
+    package func publish(groupLags: [GroupLag], of loop: LoopID) { lags.withLock { $0[loop.index] = groupLags } }
+    package func updateCoordinators(of loop: LoopID, _ body: (inout CoordinatorCounters) -> Void) {
+        coordinatorCounters.withLock { body(&$0[loop.index, default: CoordinatorCounters()]) }
+    }
     package func update(_ body: (inout SyncCounters) -> Void) { syncCounters.withLock { body(&$0) } }
 
     package var byLoop: [(loop: Int, counters: LoopCounters)] {
         loops.withLock { all in all.keys.sorted().map { ($0, all[$0]!) } }
     }
     package var control: ControlCounters { controlCounters.withLock { $0 } }
-    package var coordinators: CoordinatorCounters { coordinatorCounters.withLock { $0 } }
+    package var coordinators: CoordinatorCounters {
+        var total = CoordinatorCounters()
+        total.offsetBytes = offsetMemory.bytes
+        for counters in coordinatorCounters.withLock({ $0 }).values {
+            total.groups += counters.groups
+            total.transactionalIDs += counters.transactionalIDs
+            total.openTransactions += counters.openTransactions
+        }
+        return total
+    }
     /// Of the groups that this broker coordinates, some seconds old.
-    package var groupLags: [GroupLag] { lags.withLock { $0 } }
+    package var groupLags: [GroupLag] {
+        let byLoop = lags.withLock { $0 }
+        return Array(byLoop.keys.sorted().flatMap { byLoop[$0]! }.prefix(Self.groupLagsMax))
+    }
     package var sync: SyncCounters { syncCounters.withLock { $0 } }
 }

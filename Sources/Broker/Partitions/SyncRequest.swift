@@ -10,8 +10,6 @@ package struct LoopID: Hashable, Sendable {
     package init(_ index: Int) { self.index = index }
     package static let control = LoopID(-1)
     package static let quorum = LoopID(-2)
-    /// The data loop on which groups and transactions are coordinated.
-    package static let coordinators = LoopID(0)
     /// Loops are kept as bits of one word where a partition notes who waits.
     package static let countMax = 64
 }

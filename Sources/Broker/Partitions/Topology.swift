@@ -81,6 +81,8 @@ package final class SharedTopology: Sendable {
         version.load(ordering: .acquiring) == seen.version ? seen : current()
     }
 
+    package var currentVersion: UInt64 { version.load(ordering: .acquiring) }
+
     /// To be called by the control loop alone.
     package func update(_ body: (inout Topology) -> Void) {
         let version = value.withLock {

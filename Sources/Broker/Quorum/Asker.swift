@@ -1,4 +1,3 @@
-import Loops
 import Vocabulary
 
 /// Who waits for an answer of the leader's: one case for each part that asks.
@@ -8,7 +7,7 @@ enum Asker {
     /// A command of this broker's control loop, with its size where a client wanted it.
     case control(id: UInt64, bytes: Int)
     /// A Kafka client of this broker, about the quorum itself.
-    case kafka(ControlRequest)
+    case kafka((QuorumReply) -> Void)
     /// An operator's wish, by this broker's HTTP.
     case admin(id: UInt64)
     /// This broker itself, about its own place in the cluster.

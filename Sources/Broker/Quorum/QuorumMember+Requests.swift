@@ -1,9 +1,7 @@
 import Consensus
 package import Loops
-import Messages
 import Metadata
 import Vocabulary
-import Wire
 
 /// Requests of this broker's other loops that are not answered yet.
 struct QuorumRequests {
@@ -93,34 +91,16 @@ extension QuorumMember {
 
     // MARK: - Kafka's APIs about the quorum
 
-    package func handle(_ request: ControlRequest) {
-        switch request.message {
-        case let message as DescribeQuorumRequest: describeQuorum(message, request)
-        case let message as AddRaftVoterRequest: addVoter(message, request)
-        case let message as RemoveRaftVoterRequest: removeVoter(message, request)
-        default: invariantFailed("API \(request.ticket.apiKey) was misrouted to the quorum loop")
-        }
+    /// - Parameter id: the cluster that a request is meant for, if it names one.
+    package func rejection(ofClusterID id: String?) -> QuorumReply? {
+        guard let id, id != clusterID else { return nil }
+        return .refused(.inconsistentClusterId, "The cluster id in the request does not match this cluster's, \(clusterID).")
+    }
+
+    /// Puts a question to the quorum's leader, wherever it is.
+    package func ask(_ question: QuorumQuestion, completion: @escaping (QuorumReply) -> Void) {
+        questions.ask(.quorum(question), for: .kafka(completion))
         settle()
-    }
-
-    func ended(_ request: ControlRequest, _ outcome: PeerAnswer.Outcome) {
-        var reply = QuorumReply.refused(.notController, QuorumNews.noLeader.message)
-        if case .quorum(let answer) = outcome { reply = answer }
-        switch request.message {
-        case is DescribeQuorumRequest:
-            let response = DescribeQuorumResponse(
-                reply, version: request.ticket.apiVersion, listener: config.quorum.endpoint?.listener ?? "CONTROLLER",
-                clients: config.endpoints.first)
-            self.reply(request.ticket, response)
-        case is AddRaftVoterRequest: self.reply(request.ticket, AddRaftVoterResponse(reply))
-        case is RemoveRaftVoterRequest: self.reply(request.ticket, RemoveRaftVoterResponse(reply))
-        default: invariantFailed("API \(request.ticket.apiKey) was misrouted to the quorum loop")
-        }
-    }
-
-    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    func reply(_ ticket: ReplyTicket, _ message: some Wire.Message) {
-        turn.emit(.post(.data(.reply(ticket, ticket.frame(message)), to: ticket.loop)))
     }
 }
 

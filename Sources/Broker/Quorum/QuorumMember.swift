@@ -362,7 +362,8 @@ package final class QuorumMember {
         case .client(let connection, let request):
             clientAnswers.append(.answered(connection: connection, request: request, answer))
         case .control(let id, let bytes): commandEnded(id, bytes: bytes, answer.outcome)
-        case .kafka(let request): ended(request, answer.outcome)
+        case .kafka(let completion):
+            if case .quorum(let reply) = answer.outcome { completion(reply) } else { completion(.refused(.notController, QuorumNews.noLeader.message)) }
         case .admin(let id): wishEnded(id, answer.outcome)
         case .membership(let step):
             if step == .heard, isUnheard { resumedAt = answer.index }

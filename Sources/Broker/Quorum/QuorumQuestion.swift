@@ -93,19 +93,19 @@ package enum QuorumReply: Equatable {
 
 /// The quorum as its leader sees it: what DescribeQuorum tells.
 package struct QuorumDescription: Equatable {
-    struct Replica: Equatable {
-        let key: ReplicaKey
-        let logEnd: Offset
+    package struct Replica: Equatable {
+        package let key: ReplicaKey
+        package let logEnd: Offset
         /// Milliseconds since 1970; -1: not heard yet.
-        let lastHeard: Timestamp
-        let lastCaughtUp: Timestamp
+        package let lastHeard: Timestamp
+        package let lastCaughtUp: Timestamp
     }
-    let leader: BrokerID
-    let term: LeaderEpoch
-    let highWatermark: Offset
-    let voters: [Replica]
-    let observers: [Replica]
-    let set: VoterSet
+    package let leader: BrokerID
+    package let term: LeaderEpoch
+    package let highWatermark: Offset
+    package let voters: [Replica]
+    package let observers: [Replica]
+    package let set: VoterSet
 
     init(
         leader: BrokerID, term: LeaderEpoch, highWatermark: Offset, voters: [Replica], observers: [Replica],

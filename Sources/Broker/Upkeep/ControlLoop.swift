@@ -1,214 +1,203 @@
-import CommitLog
-import Journal
 package import Loops
-import Messages
 import Metadata
 import Partitions
-import Ports
-import Serving
 package import Vocabulary
-import Wire
 
-/// The control loop of a broker: what makes it run what the cluster's metadata says, the requests of its administrators, and
-/// the upkeep of the logs. The metadata itself are the quorum's: commands go there, and what came of them comes back.
+/// A broker's control loop: applies the committed metadata, maintains the logs and runs the admin requests. It
+/// only passes events to `ControlServices`.
 ///
-/// Confined to the host's control thread. Like a data loop it never asks a clock and never waits for a log's sync;
-/// unlike one it may take milliseconds at a time, so that data loops never have to: long work is cut into
-/// slices, one a call.
+/// Confined to one thread. It reads no clock and never waits for an fsync. Unlike a data loop, it may take
+/// milliseconds per call, and cuts longer work into slices.
 package final class ControlLoop {
-    package let broker: Broker
+    let loop: ControlEnvironment
+    let services: ControlServices
+    private let execute: (RoutedRequest) -> Void
 
-    // What the aspects use; each one's file says how.
-    var now: Moment
-    /// What the cluster has agreed on, as far as this broker has heard.
-    var image = ClusterImage()
-    /// Behind the last record of it.
-    var imageOffset: Offset = 0
-    /// Set when the quorum's log can be used no more here.
-    var quorumFailure: String?
-    /// How the broker comes up; nil once it is.
-    var startup: Startup?
-    /// It has said that clients may come.
-    var isUp = false
-    var directories: LogDirectories
-    var brokerEpoch: Int64 = -1
-    var held = HeldReplies()
-    var running = [TopicID: RunningTopic]()
-    var reconciling = ReconcileQueue()
-    var topicConfigs: TopicConfigs
-    /// Partitions that a full disk kept from coming up: by index, where the recovery of their log begins; nil when it is still to be made.
-    var awaitingSpace = [TopicID: [Int32: RecoveryStart?]]()
-    /// A log could not be opened for lack of file descriptors; `awaitingSpace` is retried at the next tick.
-    var awaitsDescriptors = false
-    var descriptorWarning = RepeatedLine()
-    var orders = DirectoryOrders()
-    var removals = DirectoryRemovals()
-    var upkeep: Upkeep
-    /// What the start found to lack records, until the controller has heard of it.
-    var unsound: [UnsoundReplica] = []
-    /// Replicas whose logs a start found damaged: copied anew once another broker leads.
-    var damaged: Set<TopicIDPartition> = []
-    /// Replicas whose log directory was missing at the start.
-    var withoutDirectory: Set<TopicIDPartition> = []
-    var logReporter: LogReporter
-    var epochRefresh = StorageEpochRefresh()
-    var isConfirmingStorage = false
-    /// The `metadata.version` at which the log directories were confirmed since the start.
-    var storageConfirmedAt: MetadataVersion?
-    var busyPartitions = BusyPartitions()
-    private var syncQueue = PartitionSyncQueue()
-    var moves = LogMoves()
-    var scrubbing = Scrubbing()
-    var cleaner = CleanerSchedule()
-    var deletions = DeletionWaits()
-    /// Journals that wait for syncs before they let go of what they have.
-    var settlings: [JournalSettling] = []
-    var producerIDs = ProducerIDBlock()
-    /// A report of full and slow directories is on its way to the controller.
-    var isTellingStrain = false
-    var nextPaceCheck = Instant(nanoseconds: 0)
-    /// Brokers that requests cannot be passed on to, though clients need it.
-    var unreachable: [BrokerID] = []
-    var isStopped = false
-    /// Copies whose leader has changed, for the data loops that make them.
-    var followings = [LoopID: [Partition]]()
-    /// This broker leads other partitions than before by which groups and transactions are coordinated.
-    var haveCoordinatorsMoved = false
-    /// As of that offset of the metadata.
-    var health: (offset: Offset, health: ClusterHealth) = (-1, ClusterHealth())
-    var partitionChanges = PartitionChanges()
-    /// What leaders here say of who is in sync, for the controller.
-    var isrProposals: [PartitionProposal] = []
-
-    private var outbound: [LoopEffect] = []
-
-    @_optimize(none)
-    init(broker: Broker, directories: LogDirectories, startup: Startup, now: Moment) {
-        self.broker = broker
-        self.directories = directories
-        self.startup = startup
-        logReporter = LogReporter(broker: broker.config.nodeID)
-        self.now = now
-        topicConfigs = TopicConfigs(
-            EffectiveConfigs(image: image, broker: broker.config.nodeID, staticProperties: broker.config.properties))
-        upkeep = Upkeep(directories: directories.count, topicConfigs, now: now)
+    /// Asks the quorum to register the broker. The logs are opened when it has.
+    /// - Parameter makeHandlers: returns the function that executes this loop's requests.
+    package init(
+        broker: Broker, directories: [OpenedDirectory], seed: UInt64, now: Moment,
+        inParallel: @escaping ParallelFor,
+        makeHandlers: (ControlServices) -> (RoutedRequest) -> Void
+    ) {
+        loop = ControlEnvironment(broker: broker, directories: directories, now: now)
+        services = ControlServices(loop: loop, inParallel: inParallel)
+        execute = makeHandlers(services)
+        services.lifecycle.register(directories, seed: seed)
     }
 
-    // MARK: - What the host calls
+    // MARK: - Calls from the host
 
     package func deliver(_ message: ControlMessage, now: Moment) {
-        self.now = now
-        if isStopped { return }
+        loop.turn.now = now
+        if loop.isStopped { return }
         switch message {
-        case .synced(let outcomes):
-            for outcome in outcomes { synced(outcome) }
-            checkSettlings()
-        case .request(let request): handle(request)
-        case .diskFailed(let disk, let error): failed(disk, error)
-        case .producerIDsWanted(let loop): allocateProducerIDs(for: loop)
-        case .topicWanted(let name): makeCoordinatorsTopic(name) {}
-        case .journalFills(let disk): settle(disk)
-        case .stopsSoon: handOver()
-        case .isrProposed(let proposal): isrProposals.append(proposal)
-        case .segmentUnreadable(let disk, let file): scrubbing.unreadable.add(file, on: disk)
-        case .suspected(let partition, let offset): scrubbing.suspect(partition, offset)
-        case .truncationRefused(let partition, let epoch): logReporter.noteRefusal(of: partition.key, epoch: epoch, in: image)
-        case .quorum(let news): heard(news)
-        case .worked(let work as StorageConfirmation): storageConfirmed(work)
-        case .worked(let work as PartitionSyncWork): syncWorkEnded(work)
-        case .worked(let load as CoordinatorLoad): if let partition = load.corruptReplica { replaceCorruptLeader(partition) }
-        case .worked(let work): ended(work)
+        case .quorum(let news): handle(news)
+        case .request(let request): execute(request)
+        case .worked(let work): loop.work.finished(work)
+        case .callback(let run): run()
+        case .synced(let outcomes): services.syncer.synced(outcomes)
+        case .journalFills(let disk): services.syncer.freeJournalSpace(on: disk)
+        case .diskFailed(let disk, let error): services.disks.failed(disk, error)
+        case .nextProducerID(let callback): services.producerIDs.next(callback)
+        case .producerIDsWanted(let id): services.producerIDs.allocateBlock(for: id)
+        case .createTopics(let names, let callback): services.controller.autoCreateTopics(names, callback)
+        case .isrProposed(let proposal): services.isr.add(proposal)
+        case .segmentUnreadable(let disk, let file): services.scrubber.segmentUnreadable(file, on: disk)
+        case .suspected(let partition, let offset): services.scrubber.suspect(partition, from: offset)
+        case .replicaCorrupt(let partition): services.losses.replaceCorruptLeader(partition)
+        case .truncationRefused(let partition, let epoch):
+            services.losses.truncationRefused(by: partition, epoch: epoch)
+        case .stopsSoon: services.lifecycle.handOverLeadership()
         }
     }
 
-    /// Fires what is due, and does the next slice of what is long.
-    /// - Returns: when to call again at the latest; at once while there is work left.
+    /// Runs what is due, and the next slice of long work.
+    /// - Returns: when to call again at the latest.
     package func advance(to now: Moment) -> Instant? {
-        self.now = now
-        if isStopped { return nil }
-        expireReplies()
-        guard startup == nil else { return held.nextDeadline }
-        if !busyPartitions.isEmpty { retryBusyPartitions() }
-        reconcile()
-        upkeepIfDue()
-        proposeISRs()
-        reportLogs()
-        refreshStorageEpoch()
-        advanceMoves()
-        answerDeletions()
-        for work in syncQueue.takeReady(at: now.instant) { begin(work) }
-        if !reconciling.isEmpty { return now.instant }
-        let busyDue = busyPartitions.isEmpty ? syncQueue.retryAt : now.instant.adding(milliseconds: BusyPartitions.retryMs)
-        return [upkeep.nextTick, held.nextDeadline, moves.resumesAt, deletions.nextLook(now.instant), busyDue, logReporter.nextWake].compactMap { $0 }.min()
+        loop.turn.now = now
+        if loop.isStopped { return nil }
+        services.controller.expire()
+        if loop.phase == .registering { return services.controller.nextDeadline }
+        services.roles.retry()
+        services.provisioner.retry()
+        services.reconciler.runSlice()
+        if now.instant >= loop.upkeep.nextTick { tick() }
+        services.isr.flush()
+        services.losses.sendDueReports()
+        services.storage.refreshIfDue()
+        services.mover.advance()
+        services.deleter.advance()
+        services.syncer.advance()
+        if services.topics.hasChanges { return now.instant }
+        let hasRetries = services.roles.hasRetries || services.provisioner.hasRetries
+        return [
+            services.controller.nextDeadline, services.mover.resumesAt, services.deleter.nextWake,
+            services.losses.nextReport,
+            hasRetries ? now.instant.adding(milliseconds: BusyPartitions.retryMs) : services.syncer.retryAt,
+        ].reduce(loop.upkeep.nextTick, Instant.earliest)
     }
 
     package func takeOutbound() -> [LoopEffect] {
-        tellFollowings()
-        if outbound.isEmpty { return [] }
-        defer { outbound.removeAll(keepingCapacity: true) }
-        return outbound
+        services.leaderChanges.post()
+        return loop.turn.takeEffects()
     }
 
-    // MARK: - What the aspects call
-
-    @inline(never)
-    func emit(_ effect: LoopEffect) { outbound.append(effect) }
-
-    @inline(never)
-    func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = []) {
-        outbound.append(.log(LogLine(level, message, fields)))
+    /// Blocks. The data loops have stopped, and the host has completed their fsyncs.
+    package func shutdown(now: Moment) {
+        loop.turn.now = now
+        if loop.isStopped { return }
+        loop.isStopped = true
+        services.provisioner.stop()
+        services.mover.stop()
+        services.lifecycle.closeLogs()
     }
 
-    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    func reply(_ ticket: ReplyTicket, _ message: some Message) {
-        outbound.append(.post(.data(.reply(ticket, ticket.frame(message)), to: ticket.loop)))
+    private func tick() {
+        services.disks.tick()
+        if loop.phase == .serving {
+            services.scrubber.tick()
+            services.cleaner.startIfDue()
+        }
+        services.syncer.resumeJournalRounds()
+        services.maintenance.tick()
+        services.publishMetrics()
     }
 
-    /// Those loops have waiters for the partition, which moved on or went away.
-    func wake(_ loops: UInt64, for partition: Partition) {
-        var bits = loops
-        while bits != 0 {
-            let loop = LoopID(bits.trailingZeroBitCount)
-            bits &= bits - 1
-            invariant(loop.index < broker.config.dataLoops, "unknown data loop \(loop.index) is waiting for \(partition.id)")
-            outbound.append(.post(.data(.advanced([partition]), to: loop)))
+    // MARK: - Events from the quorum
+
+    private func handle(_ news: QuorumNews) {
+        switch news {
+        case .committed(let image, let records, let offset): apply(records, image, offset)
+        case .replaced(let image): apply(snapshot: image)
+        case .joined(let epoch, let image): registered(epoch: epoch, image)
+        case .joinRefused(let error): services.lifecycle.registrationRejected(error)
+        case .commandEnded(let id, let outcome): services.controller.commandEnded(id, outcome)
+        case .leader(let id): loop.broker.topology.update { $0.controller = id }
+        case .adminEnded(let id, let result): loop.broker.admin.ended(id, result)
+        case .failed(let reason):
+            stop(because: "The log directory that holds the metadata log failed: \(reason)")
+        case .mustStop(let message): stop(because: message)
         }
     }
 
-    /// Begins or completes an fsync of the partition, off this loop.
-    func scheduleSync(of partition: Partition, _ step: Partition.SyncStep = .begin) {
-        guard let index = directories.index(of: partition.disk) else { invariantFailed("\(partition.id) has no log directory") }
-        syncQueue.add((partition, step), directory: index)
+    /// Without the metadata log, the broker and its clients would act on stale metadata.
+    private func stop(because message: String) {
+        services.controller.failAll(MetadataError(.kafkaStorageError, message))
+        loop.turn.emit(.failed(StartError(message)))
     }
 
-    /// The cluster as a client of `listener` is told it.
-    func view(_ listener: String) -> ClusterView {
-        ClusterView(
-            topology: broker.topology.current(), config: broker.config, clusterID: broker.clusterID,
-            listener: listener)
-    }
-
-    // MARK: - Within
-
-    private func synced(_ outcome: SyncOutcome) {
-        switch outcome.owner {
-        case .metadataLog, .snapshot, .journalGrowth: invariantFailed("another loop's fsync was misrouted to the control loop")
-        case .journal(let disk, let ticket):
-            if let error = outcome.error { return failed(disk, error) }
-            _ = disk.journal?.ended(ticket)
-        case .partition(let partition, let sync):
-            if let error = outcome.error { return failed(partition.disk, error) }
-            scheduleSync(of: partition, .complete(sync))
+    private func apply(_ records: [MetadataRecord], _ image: ClusterImage, _ offset: Offset) {
+        if loop.phase != .registering { services.health.countChanges(records) }
+        (loop.image, loop.imageOffset) = (image, offset)
+        if loop.phase == .registering { return services.loader.noteChanges(records) }
+        loop.broker.topology.update { $0.image = image }
+        if records.contains(where: \.changesBrokerConfig) {
+            reconfigure()
+            services.reconciler.noteDefaultsChanged()
         }
+        services.reconciler.noteChanges(records)
+        services.health.logBrokerChanges(records)
+        services.losses.noteChanges(records)
+        imageChanged()
     }
 
-    private func syncWorkEnded(_ work: PartitionSyncWork) {
-        syncQueue.ended(work, at: now.instant)
-        for (partition, synced) in work.results {
-            if let error = synced.diskError { failed(partition.disk, error) }
-            if let next = synced.sync { emit(.sync(next)) }
-            wake(synced.wake, for: partition)
+    private func apply(snapshot image: ClusterImage) {
+        (loop.image, loop.imageOffset) = (image, image.lastOffset + 1)
+        if loop.phase == .registering { return }
+        loop.broker.topology.update { $0.image = image }
+        reconfigure()
+        services.reconciler.noteSnapshot()
+        services.health.checkRoutes()
+        services.losses.scanForElections()
+        imageChanged()
+    }
+
+    private func imageChanged() {
+        services.storage.confirmIfUpgraded()
+        services.reconciler.runSlice()
+        services.lifecycle.serveIfUnfenced()
+    }
+
+    private func reconfigure() {
+        loop.reconfigure()
+        services.cleaner.configChanged()
+    }
+
+    @_optimize(none)
+    private func registered(epoch: Int64, _ image: ClusterImage) {
+        (loop.brokerEpoch, loop.image, loop.imageOffset) = (epoch, image, image.lastOffset + 1)
+        if loop.phase == .registering {
+            openLogs()
+        } else {
+            services.disks.reportFailedDirectories()
+            services.mover.reportLocations()
         }
-        checkSettlings()
+        services.health.checkRoutes()
+        services.losses.scanForElections()
+        services.losses.reportLosses { [unowned services] in services.storage.confirm() }
+        services.lifecycle.serveIfUnfenced()
+    }
+
+    private func openLogs() {
+        reconfigure()
+        services.loader.load()
+        loop.phase = .fenced
+        services.disks.measureSpaceNow()
+        for partition in loop.upkeep.partitions() {
+            services.cleaner.logOpened(partition)
+            // Recovered records are committed once they are durable.
+            services.syncer.sync(partition)
+        }
+        services.publishMetrics()
+    }
+}
+
+extension MetadataRecord {
+    fileprivate var changesBrokerConfig: Bool {
+        switch self {
+        case .configSet(let resource, _, _), .configRemoved(let resource, _): resource.kind == .broker
+        default: false
+        }
     }
 }

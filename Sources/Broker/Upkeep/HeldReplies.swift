@@ -1,12 +1,22 @@
-import Metadata
+package import Metadata
 import Vocabulary
 
 /// How a command of the controller ended.
-enum CommandOutcome {
+package enum CommandOutcome {
     case done(MetadataReply)
     case refused(MetadataError)
     /// Not done when the client stops waiting; it may still come to pass.
     case timedOut
+
+    package var result: Result<MetadataReply, MetadataError> {
+        switch self {
+        case .done(let reply): .success(reply)
+        case .refused(let error): .failure(error)
+        case .timedOut: .failure(MetadataError(.requestTimedOut, "The request timed out."))
+        }
+    }
+
+    package var error: MetadataError? { if case .failure(let error) = result { error } else { nil } }
 }
 
 /// A reply that waits: for the controller's answer, then for the topics it touches to run here.

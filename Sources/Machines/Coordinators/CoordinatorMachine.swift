@@ -1,3 +1,4 @@
+package import Metadata
 package import Vocabulary
 package import Wire
 
@@ -6,6 +7,7 @@ package import Wire
 /// Pure: time comes with `turn`, records and answers leave in `takeRecords` and `takeAnswers`. What is decided holds at once here; the runtime
 /// keeps answers back until the records are committed, and drops the whole machine when they will not be: another reads them anew.
 package protocol CoordinatorMachine: AnyObject {
+    var image: ClusterImage { get set }
     func turn(to now: Moment)
 
     /// What earlier coordinators wrote, in its order.
@@ -21,8 +23,6 @@ package protocol CoordinatorMachine: AnyObject {
 
     /// To be appended in this order.
     func takeRecords() -> [CoordinatorRecord]
-    /// To those who could not be answered at once.
-    func takeAnswers() -> [CoordinatorAnswer]
 
     /// When to call `advance` at the latest.
     var nextDeadline: Instant? { get }
@@ -46,11 +46,12 @@ package struct Caller: Sendable {
     }
 }
 
-package struct CoordinatorAnswer: Sendable {
+/// The response to a request that a machine may complete later.
+package struct CoordinatorAnswer<Response: Sendable>: Sendable {
     package let caller: Caller
-    package let message: any Message
+    package let message: Response
 
-    package init(caller: Caller, message: any Message) {
+    package init(caller: Caller, message: Response) {
         self.caller = caller
         self.message = message
     }

@@ -1,5 +1,6 @@
 import Coordinators
 import HashTreeCollections
+import Messages
 import Metadata
 package import Vocabulary
 import Wire
@@ -37,7 +38,7 @@ final class GroupDesk {
     var now: Moment
     var deadlines = Deadlines<GroupTimer>()
     var records: [CoordinatorRecord] = []
-    var answers: [CoordinatorAnswer] = []
+    var answers: [CoordinatorAnswer<GroupResponse>] = []
     /// Those that nobody has been told of yet.
     var news: [Rebalance] = []
     /// The last ones of each group.
@@ -67,7 +68,8 @@ final class GroupDesk {
     }
 
     @inline(never)
-    func answer(_ caller: Caller, _ message: any Message) { answers.append(CoordinatorAnswer(caller: caller, message: message)) }
+    func answer(_ caller: Caller, _ response: JoinGroupResponse) { answers.append(CoordinatorAnswer(caller: caller, message: .join(response))) }
+    func answer(_ caller: Caller, _ response: SyncGroupResponse) { answers.append(CoordinatorAnswer(caller: caller, message: .sync(response))) }
 
     @inline(never)
     func set(_ timer: GroupTimer, inMs: Int32) { deadlines.set(timer, at: now.instant.adding(milliseconds: Int64(inMs))) }

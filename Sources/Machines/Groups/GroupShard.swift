@@ -37,7 +37,7 @@ package final class GroupShard: CoordinatorMachine {
         return desk.records
     }
 
-    package func takeAnswers() -> [CoordinatorAnswer] {
+    package func takeAnswers() -> [CoordinatorAnswer<GroupResponse>] {
         defer { desk.answers.removeAll(keepingCapacity: true) }
         return desk.answers
     }

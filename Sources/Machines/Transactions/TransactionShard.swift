@@ -39,7 +39,7 @@ package final class TransactionShard: CoordinatorMachine {
     var ongoing: Set<ExactText> = []
     private var waiting: [ExactText: [Question]] = [:]
     private var records: [CoordinatorRecord] = []
-    private var answers: [CoordinatorAnswer] = []
+    private var answers: [CoordinatorAnswer<TransactionResponse>] = []
     private var endings: [TransactionEnding] = []
     private var decided: (commits: UInt64, aborts: UInt64) = (0, 0)
     private let memory: MemoryShare
@@ -83,7 +83,7 @@ package final class TransactionShard: CoordinatorMachine {
         return records
     }
 
-    package func takeAnswers() -> [CoordinatorAnswer] {
+    package func takeAnswers() -> [CoordinatorAnswer<TransactionResponse>] {
         defer { answers.removeAll(keepingCapacity: true) }
         return answers
     }
@@ -218,10 +218,10 @@ package final class TransactionShard: CoordinatorMachine {
     }
 
     private func take(_ question: Question, _ id: String) {
-        let message: (any Message)? = switch question.content {
-        case .begin(let request): begin(request, id, version: question.caller.version)
-        case .add(let addition): add(addition)
-        case .end(let request): end(request, version: question.caller.version)
+        let message: TransactionResponse? = switch question.content {
+        case .begin(let request): begin(request, id, version: question.caller.version).map { .initProducerID($0) }
+        case .add(let addition): add(addition).map { .addPartitions($0) }
+        case .end(let request): end(request, version: question.caller.version).map { .end($0) }
         }
         if let message { return answers.append(CoordinatorAnswer(caller: question.caller, message: message)) }
         waiting[id, default: []].append(question)
@@ -237,10 +237,10 @@ package final class TransactionShard: CoordinatorMachine {
     private func refuseLate(_ id: String) {
         let questions = waiting.removeValue(forKey: id.exact) ?? []
         for question in questions where question.deadline <= now.instant {
-            let message: any Message = switch question.content {
-            case .begin: InitProducerIdResponse(.concurrentTransactions)
-            case .add(let addition): addition.answer(.concurrentTransactions)
-            case .end: EndTxnResponse(.concurrentTransactions)
+            let message: TransactionResponse = switch question.content {
+            case .begin: .initProducerID(InitProducerIdResponse(.concurrentTransactions))
+            case .add(let addition): .addPartitions(addition.answer(.concurrentTransactions))
+            case .end: .end(EndTxnResponse(.concurrentTransactions))
             }
             answers.append(CoordinatorAnswer(caller: question.caller, message: message))
         }

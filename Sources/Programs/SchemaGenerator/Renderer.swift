@@ -3,29 +3,31 @@ enum Renderer {
     static func render(_ model: ProtocolModel) -> [GeneratedFile] {
         var files: [GeneratedFile] = []
         for api in model.apis {
-            let text = messages([(api.request, api), (api.response, nil)])
+            let text = messages([(api.request, .request(api)), (api.response, .response)])
             files.append(GeneratedFile(name: "\(api.name).swift", text: text))
         }
         for record in model.records {
             // File names are unique in a room, and `OffsetCommit` is an API too.
             let name = record.name.hasSuffix("Record") ? record.name : record.name + "Record"
             files.append(
-                GeneratedFile(name: "\(name).swift", text: messages(record.messages.map { ($0, nil) })))
+                GeneratedFile(name: "\(name).swift", text: messages(record.messages.map { ($0, .record) })))
         }
         files.append(GeneratedFile(name: "ApiKey.swift", text: apiKeys(model.apis)))
         files.append(GeneratedFile(name: "MessageCatalog.swift", text: catalog(model)))
         return files
     }
 
-    private static func messages(_ messages: [(MessageModel, requestOf: ApiModel?)]) -> String {
+    private enum Kind { case request(ApiModel), response, record }
+
+    private static func messages(_ messages: [(MessageModel, Kind)]) -> String {
         var out = SourceText()
         out.line("\(Generator.mark) from Schemas/. Do not edit.")
         out.line()
         if messages.contains(where: { usesUUID($0.0) }) { out.line("package import Vocabulary") }
         out.line("package import Wire")
-        for (message, api) in messages {
+        for (message, kind) in messages {
             out.line()
-            render(message, requestOf: api, &out)
+            render(message, kind, &out)
         }
         return out.text
     }
@@ -40,7 +42,7 @@ enum Renderer {
         return false
     }
 
-    private static func render(_ message: MessageModel, requestOf api: ApiModel?, _ out: inout SourceText) {
+    private static func render(_ message: MessageModel, _ kind: Kind, _ out: inout SourceText) {
         let attribute = CodecOptimization.attribute(forMessage: message.name)
         let versions = message.validVersions
         let spelled =
@@ -50,9 +52,14 @@ enum Renderer {
         let flexible = message.flexibleFrom.map { "flexible from \($0)" } ?? "never flexible"
         out.line("/// \(message.role), \(spelled), \(flexible).")
         out.lines(message.comment.map { "/// \($0)" })
-        out.block("package struct \(message.name): \(api == nil ? "VersionedMessage" : "RequestMessage")") {
-            out in
-            if let api {
+        let conformance =
+            switch kind {
+            case .request: "RequestMessage"
+            case .response: "ResponseMessage"
+            case .record: "VersionedMessage"
+            }
+        out.block("package struct \(message.name): \(conformance)") { out in
+            if case .request(let api) = kind {
                 out.line("package typealias Response = \(api.response.name)")
                 out.line("package static var apiKey: Int16 { \(api.key) }")
             }
@@ -67,6 +74,10 @@ enum Renderer {
             out.line("package static var flexibleFrom: Int16 { \(from) }")
             out.line()
             StructRenderer(structure: message.body, codecAttribute: attribute, flexibleFrom: message.flexibleFrom).render(&out)
+            if case .response = kind {
+                out.line()
+                ErrorCodeRenderer(message: message, attribute: attribute).render(&out)
+            }
             for structure in message.structs {
                 out.line()
                 out.block(

@@ -54,7 +54,7 @@ package struct AddOffsetsToTxnRequest: RequestMessage {
 }
 
 /// The response of AddOffsetsToTxn (API 25), versions 0 to 4, flexible from 3.
-package struct AddOffsetsToTxnResponse: VersionedMessage {
+package struct AddOffsetsToTxnResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...4 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -91,5 +91,10 @@ package struct AddOffsetsToTxnResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -153,7 +153,7 @@ package struct AddPartitionsToTxnRequest: RequestMessage {
 }
 
 /// The response of AddPartitionsToTxn (API 24), versions 0 to 5, flexible from 3.
-package struct AddPartitionsToTxnResponse: VersionedMessage {
+package struct AddPartitionsToTxnResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...5 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -212,6 +212,29 @@ package struct AddPartitionsToTxnResponse: VersionedMessage {
         }
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if version >= 4 {
+            if self.errorCode != 0 { visit(self.errorCode) }
+        }
+        if version >= 4 {
+            for element0 in self.resultsByTransaction {
+                for element1 in element0.topicResults {
+                    for element2 in element1.resultsByPartition {
+                        if element2.partitionErrorCode != 0 { visit(element2.partitionErrorCode) }
+                    }
+                }
+            }
+        }
+        if version <= 3 {
+            for element0 in self.resultsByTopicV3AndBelow {
+                for element1 in element0.resultsByPartition {
+                    if element1.partitionErrorCode != 0 { visit(element1.partitionErrorCode) }
+                }
+            }
         }
     }
 

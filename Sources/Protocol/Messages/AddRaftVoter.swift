@@ -91,7 +91,7 @@ package struct AddRaftVoterRequest: RequestMessage {
 }
 
 /// The response of AddRaftVoter (API 80), versions 0 to 1, flexible from 0.
-package struct AddRaftVoterResponse: VersionedMessage {
+package struct AddRaftVoterResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -122,5 +122,10 @@ package struct AddRaftVoterResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

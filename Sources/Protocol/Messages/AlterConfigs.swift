@@ -128,7 +128,7 @@ package struct AlterConfigsRequest: RequestMessage {
 }
 
 /// The response of AlterConfigs (API 33), versions 0 to 2, flexible from 2.
-package struct AlterConfigsResponse: VersionedMessage {
+package struct AlterConfigsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -165,6 +165,13 @@ package struct AlterConfigsResponse: VersionedMessage {
         writeArray(self.responses, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.responses {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

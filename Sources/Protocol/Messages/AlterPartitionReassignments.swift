@@ -105,7 +105,7 @@ package struct AlterPartitionReassignmentsRequest: RequestMessage {
 }
 
 /// The response of AlterPartitionReassignments (API 45), versions 0 to 1, flexible from 0.
-package struct AlterPartitionReassignmentsResponse: VersionedMessage {
+package struct AlterPartitionReassignmentsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -150,6 +150,16 @@ package struct AlterPartitionReassignmentsResponse: VersionedMessage {
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeArray(self.responses, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.responses {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct ReassignablePartitionResponse: Message {

@@ -122,7 +122,7 @@ package struct AlterReplicaLogDirsRequest: RequestMessage {
 }
 
 /// The response of AlterReplicaLogDirs (API 34), versions 1 to 2, flexible from 2.
-package struct AlterReplicaLogDirsResponse: VersionedMessage {
+package struct AlterReplicaLogDirsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...2 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -159,6 +159,15 @@ package struct AlterReplicaLogDirsResponse: VersionedMessage {
         writeArray(self.results, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

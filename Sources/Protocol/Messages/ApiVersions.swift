@@ -13,6 +13,8 @@ package struct ApiVersionsRequest: RequestMessage {
     package var clientSoftwareVersion: String = ""  // 3+
     package var clusterId: String? = nil  // 5+
     package var nodeId: Int32 = -1  // 5+
+    package var forwardedPrincipal: String = ""  // 3+
+    package var forwardedAddress: String = ""  // 3+
 
     package init() {}
 
@@ -28,7 +30,18 @@ package struct ApiVersionsRequest: RequestMessage {
             self.nodeId = try readInt32(frame, &at, "ApiVersionsRequest.nodeId")
         }
         if flexible {
-            try skipTags(frame, &at, "ApiVersionsRequest")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "ApiVersionsRequest")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "ApiVersionsRequest") {
+                switch tag.number {
+                case 9000:
+                    self.forwardedPrincipal = try readString(frame, &at, flexible: true, "ApiVersionsRequest.forwardedPrincipal")
+                case 9001:
+                    self.forwardedAddress = try readString(frame, &at, flexible: true, "ApiVersionsRequest.forwardedAddress")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "ApiVersionsRequest")
+            }
         }
     }
 
@@ -46,6 +59,12 @@ package struct ApiVersionsRequest: RequestMessage {
         }
         if flexible {
             size += 1
+            if !self.forwardedPrincipal.isEmpty {
+                size += taggedFieldSize(9000, byteCount: stringSize(self.forwardedPrincipal, flexible: true))
+            }
+            if !self.forwardedAddress.isEmpty {
+                size += taggedFieldSize(9001, byteCount: stringSize(self.forwardedAddress, flexible: true))
+            }
         }
         return size
     }
@@ -62,13 +81,24 @@ package struct ApiVersionsRequest: RequestMessage {
             writeInt32(self.nodeId, out, &at)
         }
         if flexible {
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if !self.forwardedPrincipal.isEmpty { tags += 1 }
+            if !self.forwardedAddress.isEmpty { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if !self.forwardedPrincipal.isEmpty {
+                writeTag(9000, byteCount: stringSize(self.forwardedPrincipal, flexible: true), out, &at)
+                writeString(self.forwardedPrincipal, out, &at, flexible: true)
+            }
+            if !self.forwardedAddress.isEmpty {
+                writeTag(9001, byteCount: stringSize(self.forwardedAddress, flexible: true), out, &at)
+                writeString(self.forwardedAddress, out, &at, flexible: true)
+            }
         }
     }
 }
 
 /// The response of ApiVersions (API 18), versions 0 to 5, flexible from 3.
-package struct ApiVersionsResponse: VersionedMessage {
+package struct ApiVersionsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...5 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -168,6 +198,11 @@ package struct ApiVersionsResponse: VersionedMessage {
                 writeBool(self.zkMigrationReady, out, &at)
             }
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct ApiVersion: Message {

@@ -57,7 +57,7 @@ package struct ConsumerGroupDescribeRequest: RequestMessage {
 }
 
 /// The response of ConsumerGroupDescribe (API 69), versions 0 to 1, flexible from 0.
-package struct ConsumerGroupDescribeResponse: VersionedMessage {
+package struct ConsumerGroupDescribeResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -85,6 +85,13 @@ package struct ConsumerGroupDescribeResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.groups {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct Assignment: Message {

@@ -104,7 +104,7 @@ package struct ConsumerGroupHeartbeatRequest: RequestMessage {
 }
 
 /// The response of ConsumerGroupHeartbeat (API 68), versions 0 to 1, flexible from 0.
-package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
+package struct ConsumerGroupHeartbeatResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -149,6 +149,11 @@ package struct ConsumerGroupHeartbeatResponse: VersionedMessage {
         writeInt32(self.heartbeatIntervalMs, out, &at)
         writeNullableStruct(self.assignment, out, &at, version: version)
         writeUVarint(0, out, &at)
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct Assignment: Message {

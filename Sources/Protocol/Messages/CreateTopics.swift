@@ -185,7 +185,7 @@ package struct CreateTopicsRequest: RequestMessage {
 }
 
 /// The response of CreateTopics (API 19), versions 2 to 7, flexible from 5.
-package struct CreateTopicsResponse: VersionedMessage {
+package struct CreateTopicsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 2...7 }
     package static var flexibleFrom: Int16 { 5 }
 
@@ -229,6 +229,16 @@ package struct CreateTopicsResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+            if version >= 5 {
+                if element0.topicConfigErrorCode != 0 { visit(element0.topicConfigErrorCode) }
+            }
         }
     }
 

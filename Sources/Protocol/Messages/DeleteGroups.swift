@@ -44,7 +44,7 @@ package struct DeleteGroupsRequest: RequestMessage {
 }
 
 /// The response of DeleteGroups (API 42), versions 0 to 3, flexible from 2.
-package struct DeleteGroupsResponse: VersionedMessage {
+package struct DeleteGroupsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...3 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -81,6 +81,13 @@ package struct DeleteGroupsResponse: VersionedMessage {
         writeArray(self.results, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -123,7 +123,7 @@ package struct DeleteRecordsRequest: RequestMessage {
 }
 
 /// The response of DeleteRecords (API 21), versions 0 to 2, flexible from 2.
-package struct DeleteRecordsResponse: VersionedMessage {
+package struct DeleteRecordsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -160,6 +160,15 @@ package struct DeleteRecordsResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

@@ -93,7 +93,7 @@ package struct DeleteTopicsRequest: RequestMessage {
 }
 
 /// The response of DeleteTopics (API 20), versions 1 to 6, flexible from 4.
-package struct DeleteTopicsResponse: VersionedMessage {
+package struct DeleteTopicsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...6 }
     package static var flexibleFrom: Int16 { 4 }
 
@@ -137,6 +137,13 @@ package struct DeleteTopicsResponse: VersionedMessage {
         writeArray(self.responses, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.responses {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -55,7 +55,7 @@ package struct DescribeClusterRequest: RequestMessage {
 }
 
 /// The response of DescribeCluster (API 60), versions 0 to 2, flexible from 0.
-package struct DescribeClusterResponse: VersionedMessage {
+package struct DescribeClusterResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -111,6 +111,11 @@ package struct DescribeClusterResponse: VersionedMessage {
         writeArray(self.brokers, out, &at, version: version, flexible: true)
         writeInt32(self.clusterAuthorizedOperations, out, &at)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct DescribeClusterBroker: Message {

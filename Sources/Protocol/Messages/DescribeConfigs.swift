@@ -108,7 +108,7 @@ package struct DescribeConfigsRequest: RequestMessage {
 }
 
 /// The response of DescribeConfigs (API 32), versions 1 to 4, flexible from 4.
-package struct DescribeConfigsResponse: VersionedMessage {
+package struct DescribeConfigsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...4 }
     package static var flexibleFrom: Int16 { 4 }
 
@@ -145,6 +145,13 @@ package struct DescribeConfigsResponse: VersionedMessage {
         writeArray(self.results, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -74,7 +74,7 @@ package struct DescribeGroupsRequest: RequestMessage {
 }
 
 /// The response of DescribeGroups (API 15), versions 0 to 6, flexible from 5.
-package struct DescribeGroupsResponse: VersionedMessage {
+package struct DescribeGroupsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...6 }
     package static var flexibleFrom: Int16 { 5 }
 
@@ -118,6 +118,13 @@ package struct DescribeGroupsResponse: VersionedMessage {
         writeArray(self.groups, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.groups {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -83,7 +83,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
 }
 
 /// The response of DescribeLogDirs (API 35), versions 1 to 5, flexible from 2.
-package struct DescribeLogDirsResponse: VersionedMessage {
+package struct DescribeLogDirsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...5 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -130,6 +130,16 @@ package struct DescribeLogDirsResponse: VersionedMessage {
         writeArray(self.results, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if version >= 3 {
+            if self.errorCode != 0 { visit(self.errorCode) }
+        }
+        for element0 in self.results {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -63,7 +63,7 @@ package struct DescribeProducersRequest: RequestMessage {
 }
 
 /// The response of DescribeProducers (API 61), version 0, flexible from 0.
-package struct DescribeProducersResponse: VersionedMessage {
+package struct DescribeProducersResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -91,6 +91,15 @@ package struct DescribeProducersResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct PartitionResponse: Message {

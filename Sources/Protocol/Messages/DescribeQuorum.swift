@@ -87,7 +87,7 @@ package struct DescribeQuorumRequest: RequestMessage {
 }
 
 /// The response of DescribeQuorum (API 55), versions 0 to 2, flexible from 0.
-package struct DescribeQuorumResponse: VersionedMessage {
+package struct DescribeQuorumResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -136,6 +136,16 @@ package struct DescribeQuorumResponse: VersionedMessage {
             writeArray(self.nodes, out, &at, version: version, flexible: true)
         }
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct Listener: Message {

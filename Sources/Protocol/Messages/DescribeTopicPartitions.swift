@@ -95,7 +95,7 @@ package struct DescribeTopicPartitionsRequest: RequestMessage {
 }
 
 /// The response of DescribeTopicPartitions (API 75), version 0, flexible from 0.
-package struct DescribeTopicPartitionsResponse: VersionedMessage {
+package struct DescribeTopicPartitionsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -127,6 +127,16 @@ package struct DescribeTopicPartitionsResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeNullableStruct(self.nextCursor, out, &at, version: version)
         writeUVarint(0, out, &at)
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct Cursor: Message {

@@ -34,7 +34,7 @@ package struct DescribeTransactionsRequest: RequestMessage {
 }
 
 /// The response of DescribeTransactions (API 65), version 0, flexible from 0.
-package struct DescribeTransactionsResponse: VersionedMessage {
+package struct DescribeTransactionsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -62,6 +62,13 @@ package struct DescribeTransactionsResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.transactionStates, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.transactionStates {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct TopicData: Message {

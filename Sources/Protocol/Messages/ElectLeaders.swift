@@ -97,7 +97,7 @@ package struct ElectLeadersRequest: RequestMessage {
 }
 
 /// The response of ElectLeaders (API 43), versions 0 to 2, flexible from 2.
-package struct ElectLeadersResponse: VersionedMessage {
+package struct ElectLeadersResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -145,6 +145,18 @@ package struct ElectLeadersResponse: VersionedMessage {
         writeArray(self.replicaElectionResults, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if version >= 1 {
+            if self.errorCode != 0 { visit(self.errorCode) }
+        }
+        for element0 in self.replicaElectionResults {
+            for element1 in element0.partitionResult {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

@@ -53,7 +53,7 @@ package struct EndTxnRequest: RequestMessage {
 }
 
 /// The response of EndTxn (API 26), versions 0 to 5, flexible from 3.
-package struct EndTxnResponse: VersionedMessage {
+package struct EndTxnResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...5 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -103,5 +103,10 @@ package struct EndTxnResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -384,7 +384,7 @@ package struct FetchRequest: RequestMessage {
 }
 
 /// The response of Fetch (API 1), versions 4 to 18, flexible from 12.
-package struct FetchResponse: VersionedMessage {
+package struct FetchResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 4...18 }
     package static var flexibleFrom: Int16 { 12 }
 
@@ -461,6 +461,18 @@ package struct FetchResponse: VersionedMessage {
             if version >= 16 && !self.nodeEndpoints.isEmpty {
                 writeTag(0, byteCount: arraySize(self.nodeEndpoints, version: version, flexible: true), out, &at)
                 writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
+            }
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if version >= 7 {
+            if self.errorCode != 0 { visit(self.errorCode) }
+        }
+        for element0 in self.responses {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
             }
         }
     }

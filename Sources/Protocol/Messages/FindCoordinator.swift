@@ -73,7 +73,7 @@ package struct FindCoordinatorRequest: RequestMessage {
 }
 
 /// The response of FindCoordinator (API 10), versions 0 to 6, flexible from 3.
-package struct FindCoordinatorResponse: VersionedMessage {
+package struct FindCoordinatorResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...6 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -165,6 +165,18 @@ package struct FindCoordinatorResponse: VersionedMessage {
         }
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if version <= 3 {
+            if self.errorCode != 0 { visit(self.errorCode) }
+        }
+        if version >= 4 {
+            for element0 in self.coordinators {
+                if element0.errorCode != 0 { visit(element0.errorCode) }
+            }
         }
     }
 

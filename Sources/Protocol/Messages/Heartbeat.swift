@@ -62,7 +62,7 @@ package struct HeartbeatRequest: RequestMessage {
 }
 
 /// The response of Heartbeat (API 12), versions 0 to 4, flexible from 4.
-package struct HeartbeatResponse: VersionedMessage {
+package struct HeartbeatResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...4 }
     package static var flexibleFrom: Int16 { 4 }
 
@@ -106,5 +106,10 @@ package struct HeartbeatResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -131,7 +131,7 @@ package struct IncrementalAlterConfigsRequest: RequestMessage {
 }
 
 /// The response of IncrementalAlterConfigs (API 44), versions 0 to 1, flexible from 1.
-package struct IncrementalAlterConfigsResponse: VersionedMessage {
+package struct IncrementalAlterConfigsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 1 }
 
@@ -168,6 +168,13 @@ package struct IncrementalAlterConfigsResponse: VersionedMessage {
         writeArray(self.responses, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.responses {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

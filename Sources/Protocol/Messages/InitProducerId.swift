@@ -77,7 +77,7 @@ package struct InitProducerIdRequest: RequestMessage {
 }
 
 /// The response of InitProducerId (API 22), versions 0 to 6, flexible from 2.
-package struct InitProducerIdResponse: VersionedMessage {
+package struct InitProducerIdResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...6 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -135,5 +135,10 @@ package struct InitProducerIdResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -129,7 +129,7 @@ package struct JoinGroupRequest: RequestMessage {
 }
 
 /// The response of JoinGroup (API 11), versions 0 to 9, flexible from 6.
-package struct JoinGroupResponse: VersionedMessage {
+package struct JoinGroupResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...9 }
     package static var flexibleFrom: Int16 { 6 }
 
@@ -221,6 +221,11 @@ package struct JoinGroupResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct JoinGroupResponseMember: Message {

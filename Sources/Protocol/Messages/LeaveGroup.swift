@@ -115,7 +115,7 @@ package struct LeaveGroupRequest: RequestMessage {
 }
 
 /// The response of LeaveGroup (API 13), versions 0 to 5, flexible from 4.
-package struct LeaveGroupResponse: VersionedMessage {
+package struct LeaveGroupResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...5 }
     package static var flexibleFrom: Int16 { 4 }
 
@@ -169,6 +169,16 @@ package struct LeaveGroupResponse: VersionedMessage {
         }
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        if version >= 3 {
+            for element0 in self.members {
+                if element0.errorCode != 0 { visit(element0.errorCode) }
+            }
         }
     }
 

@@ -41,7 +41,7 @@ package struct ListConfigResourcesRequest: RequestMessage {
 }
 
 /// The response of ListConfigResources (API 74), versions 0 to 1, flexible from 0.
-package struct ListConfigResourcesResponse: VersionedMessage {
+package struct ListConfigResourcesResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -72,6 +72,11 @@ package struct ListConfigResourcesResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeArray(self.configResources, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct ConfigResource: Message {

@@ -62,7 +62,7 @@ package struct ListGroupsRequest: RequestMessage {
 }
 
 /// The response of ListGroups (API 16), versions 0 to 5, flexible from 3.
-package struct ListGroupsResponse: VersionedMessage {
+package struct ListGroupsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...5 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -110,6 +110,11 @@ package struct ListGroupsResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct ListedGroup: Message {

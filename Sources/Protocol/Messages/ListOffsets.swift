@@ -154,7 +154,7 @@ package struct ListOffsetsRequest: RequestMessage {
 }
 
 /// The response of ListOffsets (API 2), versions 1 to 11, flexible from 6.
-package struct ListOffsetsResponse: VersionedMessage {
+package struct ListOffsetsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...11 }
     package static var flexibleFrom: Int16 { 6 }
 
@@ -198,6 +198,15 @@ package struct ListOffsetsResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

@@ -66,7 +66,7 @@ package struct ListPartitionReassignmentsRequest: RequestMessage {
 }
 
 /// The response of ListPartitionReassignments (API 46), version 0, flexible from 0.
-package struct ListPartitionReassignmentsResponse: VersionedMessage {
+package struct ListPartitionReassignmentsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -101,6 +101,11 @@ package struct ListPartitionReassignmentsResponse: VersionedMessage {
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct OngoingPartitionReassignment: Message {

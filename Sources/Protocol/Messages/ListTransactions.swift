@@ -60,7 +60,7 @@ package struct ListTransactionsRequest: RequestMessage {
 }
 
 /// The response of ListTransactions (API 66), versions 0 to 2, flexible from 0.
-package struct ListTransactionsResponse: VersionedMessage {
+package struct ListTransactionsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -95,6 +95,11 @@ package struct ListTransactionsResponse: VersionedMessage {
         writeStrings(self.unknownStateFilters, out, &at, flexible: true)
         writeArray(self.transactionStates, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct TransactionState: Message {

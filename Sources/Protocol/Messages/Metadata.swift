@@ -139,7 +139,7 @@ package struct MetadataRequest: RequestMessage {
 }
 
 /// The response of Metadata (API 3), versions 0 to 13, flexible from 9.
-package struct MetadataResponse: VersionedMessage {
+package struct MetadataResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...13 }
     package static var flexibleFrom: Int16 { 9 }
 
@@ -228,6 +228,19 @@ package struct MetadataResponse: VersionedMessage {
         }
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
+        if version >= 13 {
+            if self.errorCode != 0 { visit(self.errorCode) }
         }
     }
 

@@ -190,7 +190,7 @@ package struct OffsetCommitRequest: RequestMessage {
 }
 
 /// The response of OffsetCommit (API 8), versions 2 to 10, flexible from 8.
-package struct OffsetCommitResponse: VersionedMessage {
+package struct OffsetCommitResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 2...10 }
     package static var flexibleFrom: Int16 { 8 }
 
@@ -234,6 +234,15 @@ package struct OffsetCommitResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

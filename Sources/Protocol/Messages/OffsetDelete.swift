@@ -84,7 +84,7 @@ package struct OffsetDeleteRequest: RequestMessage {
 }
 
 /// The response of OffsetDelete (API 47), version 0, never flexible.
-package struct OffsetDeleteResponse: VersionedMessage {
+package struct OffsetDeleteResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { Int16.max }
 
@@ -113,6 +113,16 @@ package struct OffsetDeleteResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: false)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct OffsetDeleteResponsePartition: Message {

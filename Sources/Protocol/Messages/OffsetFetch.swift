@@ -214,7 +214,7 @@ package struct OffsetFetchRequest: RequestMessage {
 }
 
 /// The response of OffsetFetch (API 9), versions 1 to 10, flexible from 6.
-package struct OffsetFetchResponse: VersionedMessage {
+package struct OffsetFetchResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...10 }
     package static var flexibleFrom: Int16 { 6 }
 
@@ -286,6 +286,30 @@ package struct OffsetFetchResponse: VersionedMessage {
         }
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if version <= 7 {
+            for element0 in self.topics {
+                for element1 in element0.partitions {
+                    if element1.errorCode != 0 { visit(element1.errorCode) }
+                }
+            }
+        }
+        if version >= 2 && version <= 7 {
+            if self.errorCode != 0 { visit(self.errorCode) }
+        }
+        if version >= 8 {
+            for element0 in self.groups {
+                for element1 in element0.topics {
+                    for element2 in element1.partitions {
+                        if element2.errorCode != 0 { visit(element2.errorCode) }
+                    }
+                }
+                if element0.errorCode != 0 { visit(element0.errorCode) }
+            }
         }
     }
 

@@ -140,7 +140,7 @@ package struct OffsetForLeaderEpochRequest: RequestMessage {
 }
 
 /// The response of OffsetForLeaderEpoch (API 23), versions 2 to 4, flexible from 4.
-package struct OffsetForLeaderEpochResponse: VersionedMessage {
+package struct OffsetForLeaderEpochResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 2...4 }
     package static var flexibleFrom: Int16 { 4 }
 
@@ -184,6 +184,15 @@ package struct OffsetForLeaderEpochResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

@@ -155,7 +155,7 @@ package struct ProduceRequest: RequestMessage {
 }
 
 /// The response of Produce (API 0), versions 3 to 13, flexible from 9.
-package struct ProduceResponse: VersionedMessage {
+package struct ProduceResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 3...13 }
     package static var flexibleFrom: Int16 { 9 }
 
@@ -218,6 +218,15 @@ package struct ProduceResponse: VersionedMessage {
             if version >= 10 && !self.nodeEndpoints.isEmpty {
                 writeTag(0, byteCount: arraySize(self.nodeEndpoints, version: version, flexible: true), out, &at)
                 writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
+            }
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.responses {
+            for element1 in element0.partitionResponses {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
             }
         }
     }

@@ -41,7 +41,7 @@ package struct RemoveRaftVoterRequest: RequestMessage {
 }
 
 /// The response of RemoveRaftVoter (API 81), version 0, flexible from 0.
-package struct RemoveRaftVoterResponse: VersionedMessage {
+package struct RemoveRaftVoterResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -72,5 +72,10 @@ package struct RemoveRaftVoterResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -119,7 +119,7 @@ package struct SyncGroupRequest: RequestMessage {
 }
 
 /// The response of SyncGroup (API 14), versions 0 to 5, flexible from 4.
-package struct SyncGroupResponse: VersionedMessage {
+package struct SyncGroupResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...5 }
     package static var flexibleFrom: Int16 { 4 }
 
@@ -181,5 +181,10 @@ package struct SyncGroupResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

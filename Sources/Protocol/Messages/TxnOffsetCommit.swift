@@ -186,7 +186,7 @@ package struct TxnOffsetCommitRequest: RequestMessage {
 }
 
 /// The response of TxnOffsetCommit (API 28), versions 0 to 6, flexible from 3.
-package struct TxnOffsetCommitResponse: VersionedMessage {
+package struct TxnOffsetCommitResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...6 }
     package static var flexibleFrom: Int16 { 3 }
 
@@ -223,6 +223,15 @@ package struct TxnOffsetCommitResponse: VersionedMessage {
         writeArray(self.topics, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

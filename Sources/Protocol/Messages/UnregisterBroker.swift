@@ -32,7 +32,7 @@ package struct UnregisterBrokerRequest: RequestMessage {
 }
 
 /// The response of UnregisterBroker (API 64), version 0, flexible from 0.
-package struct UnregisterBrokerResponse: VersionedMessage {
+package struct UnregisterBrokerResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -63,5 +63,10 @@ package struct UnregisterBrokerResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -98,7 +98,7 @@ package struct UpdateFeaturesRequest: RequestMessage {
 }
 
 /// The response of UpdateFeatures (API 57), versions 0 to 2, flexible from 0.
-package struct UpdateFeaturesResponse: VersionedMessage {
+package struct UpdateFeaturesResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -139,6 +139,16 @@ package struct UpdateFeaturesResponse: VersionedMessage {
             writeArray(self.results, out, &at, version: version, flexible: true)
         }
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        if version <= 1 {
+            for element0 in self.results {
+                if element0.errorCode != 0 { visit(element0.errorCode) }
+            }
+        }
     }
 
     package struct UpdatableFeatureResult: Message {

@@ -140,7 +140,7 @@ package struct WriteTxnMarkersRequest: RequestMessage {
 }
 
 /// The response of WriteTxnMarkers (API 27), versions 1 to 2, flexible from 1.
-package struct WriteTxnMarkersResponse: VersionedMessage {
+package struct WriteTxnMarkersResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...2 }
     package static var flexibleFrom: Int16 { 1 }
 
@@ -174,6 +174,17 @@ package struct WriteTxnMarkersResponse: VersionedMessage {
         writeArray(self.markers, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.markers {
+            for element1 in element0.topics {
+                for element2 in element1.partitions {
+                    if element2.errorCode != 0 { visit(element2.errorCode) }
+                }
+            }
         }
     }
 

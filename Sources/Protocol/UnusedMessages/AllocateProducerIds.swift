@@ -35,7 +35,7 @@ package struct AllocateProducerIdsRequest: RequestMessage {
 }
 
 /// The response of AllocateProducerIds (API 67), version 0, flexible from 0.
-package struct AllocateProducerIdsResponse: VersionedMessage {
+package struct AllocateProducerIdsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -67,5 +67,10 @@ package struct AllocateProducerIdsResponse: VersionedMessage {
         writeInt64(self.producerIdStart, out, &at)
         writeInt32(self.producerIdLen, out, &at)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

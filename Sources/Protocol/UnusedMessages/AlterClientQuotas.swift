@@ -166,7 +166,7 @@ package struct AlterClientQuotasRequest: RequestMessage {
 }
 
 /// The response of AlterClientQuotas (API 49), versions 0 to 1, flexible from 1.
-package struct AlterClientQuotasResponse: VersionedMessage {
+package struct AlterClientQuotasResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 1 }
 
@@ -203,6 +203,13 @@ package struct AlterClientQuotasResponse: VersionedMessage {
         writeArray(self.entries, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.entries {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -165,7 +165,7 @@ package struct AlterPartitionRequest: RequestMessage {
 }
 
 /// The response of AlterPartition (API 56), versions 2 to 3, flexible from 0.
-package struct AlterPartitionResponse: VersionedMessage {
+package struct AlterPartitionResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 2...3 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -196,6 +196,16 @@ package struct AlterPartitionResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeArray(self.topics, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct PartitionData: Message {

@@ -94,7 +94,7 @@ package struct AlterShareGroupOffsetsRequest: RequestMessage {
 }
 
 /// The response of AlterShareGroupOffsets (API 91), version 0, flexible from 0.
-package struct AlterShareGroupOffsetsResponse: VersionedMessage {
+package struct AlterShareGroupOffsetsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -129,6 +129,16 @@ package struct AlterShareGroupOffsetsResponse: VersionedMessage {
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeArray(self.responses, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.responses {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct AlterShareGroupOffsetsResponsePartition: Message {

@@ -105,7 +105,7 @@ package struct AlterUserScramCredentialsRequest: RequestMessage {
 }
 
 /// The response of AlterUserScramCredentials (API 51), version 0, flexible from 0.
-package struct AlterUserScramCredentialsResponse: VersionedMessage {
+package struct AlterUserScramCredentialsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -133,6 +133,13 @@ package struct AlterUserScramCredentialsResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct AlterUserScramCredentialsResult: Message {

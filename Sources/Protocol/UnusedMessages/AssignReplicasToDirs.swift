@@ -120,7 +120,7 @@ package struct AssignReplicasToDirsRequest: RequestMessage {
 }
 
 /// The response of AssignReplicasToDirs (API 73), version 0, flexible from 0.
-package struct AssignReplicasToDirsResponse: VersionedMessage {
+package struct AssignReplicasToDirsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -151,6 +151,18 @@ package struct AssignReplicasToDirsResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeArray(self.directories, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.directories {
+            for element1 in element0.topics {
+                for element2 in element1.partitions {
+                    if element2.errorCode != 0 { visit(element2.errorCode) }
+                }
+            }
+        }
     }
 
     package struct DirectoryData: Message {

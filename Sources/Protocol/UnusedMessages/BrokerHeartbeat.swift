@@ -78,7 +78,7 @@ package struct BrokerHeartbeatRequest: RequestMessage {
 }
 
 /// The response of BrokerHeartbeat (API 63), versions 0 to 2, flexible from 0.
-package struct BrokerHeartbeatResponse: VersionedMessage {
+package struct BrokerHeartbeatResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -113,5 +113,10 @@ package struct BrokerHeartbeatResponse: VersionedMessage {
         writeBool(self.isFenced, out, &at)
         writeBool(self.shouldShutDown, out, &at)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -150,7 +150,7 @@ package struct BrokerRegistrationRequest: RequestMessage {
 }
 
 /// The response of BrokerRegistration (API 62), versions 0 to 4, flexible from 0.
-package struct BrokerRegistrationResponse: VersionedMessage {
+package struct BrokerRegistrationResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...4 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -179,5 +179,10 @@ package struct BrokerRegistrationResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeInt64(self.brokerEpoch, out, &at)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -114,7 +114,7 @@ package struct ControllerRegistrationRequest: RequestMessage {
 }
 
 /// The response of ControllerRegistration (API 70), version 0, flexible from 0.
-package struct ControllerRegistrationResponse: VersionedMessage {
+package struct ControllerRegistrationResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -145,5 +145,10 @@ package struct ControllerRegistrationResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -107,7 +107,7 @@ package struct CreateAclsRequest: RequestMessage {
 }
 
 /// The response of CreateAcls (API 30), versions 1 to 3, flexible from 2.
-package struct CreateAclsResponse: VersionedMessage {
+package struct CreateAclsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...3 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -144,6 +144,13 @@ package struct CreateAclsResponse: VersionedMessage {
         writeArray(self.results, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
         }
     }
 

@@ -102,7 +102,7 @@ package struct CreateDelegationTokenRequest: RequestMessage {
 }
 
 /// The response of CreateDelegationToken (API 38), versions 1 to 3, flexible from 2.
-package struct CreateDelegationTokenResponse: VersionedMessage {
+package struct CreateDelegationTokenResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...3 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -180,5 +180,10 @@ package struct CreateDelegationTokenResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

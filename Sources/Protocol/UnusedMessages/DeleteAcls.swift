@@ -107,7 +107,7 @@ package struct DeleteAclsRequest: RequestMessage {
 }
 
 /// The response of DeleteAcls (API 31), versions 1 to 3, flexible from 2.
-package struct DeleteAclsResponse: VersionedMessage {
+package struct DeleteAclsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...3 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -144,6 +144,16 @@ package struct DeleteAclsResponse: VersionedMessage {
         writeArray(self.filterResults, out, &at, version: version, flexible: flexible)
         if flexible {
             writeUVarint(0, out, &at)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.filterResults {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+            for element1 in element0.matchingAcls {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

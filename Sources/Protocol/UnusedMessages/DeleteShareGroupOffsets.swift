@@ -64,7 +64,7 @@ package struct DeleteShareGroupOffsetsRequest: RequestMessage {
 }
 
 /// The response of DeleteShareGroupOffsets (API 92), version 0, flexible from 0.
-package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
+package struct DeleteShareGroupOffsetsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -99,6 +99,14 @@ package struct DeleteShareGroupOffsetsResponse: VersionedMessage {
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeArray(self.responses, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.responses {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct DeleteShareGroupOffsetsResponseTopic: Message {

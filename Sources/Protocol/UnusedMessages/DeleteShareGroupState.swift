@@ -90,7 +90,7 @@ package struct DeleteShareGroupStateRequest: RequestMessage {
 }
 
 /// The response of DeleteShareGroupState (API 86), version 0, flexible from 0.
-package struct DeleteShareGroupStateResponse: VersionedMessage {
+package struct DeleteShareGroupStateResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -115,6 +115,15 @@ package struct DeleteShareGroupStateResponse: VersionedMessage {
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct DeleteStateResult: Message {

@@ -72,7 +72,7 @@ package struct DescribeAclsRequest: RequestMessage {
 }
 
 /// The response of DescribeAcls (API 29), versions 1 to 3, flexible from 2.
-package struct DescribeAclsResponse: VersionedMessage {
+package struct DescribeAclsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...3 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -117,6 +117,11 @@ package struct DescribeAclsResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct AclDescription: Message {

@@ -89,7 +89,7 @@ package struct DescribeClientQuotasRequest: RequestMessage {
 }
 
 /// The response of DescribeClientQuotas (API 48), versions 0 to 1, flexible from 1.
-package struct DescribeClientQuotasResponse: VersionedMessage {
+package struct DescribeClientQuotasResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 1 }
 
@@ -134,6 +134,11 @@ package struct DescribeClientQuotasResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct EntityData: Message {

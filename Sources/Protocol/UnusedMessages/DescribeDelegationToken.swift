@@ -83,7 +83,7 @@ package struct DescribeDelegationTokenRequest: RequestMessage {
 }
 
 /// The response of DescribeDelegationToken (API 41), versions 1 to 3, flexible from 2.
-package struct DescribeDelegationTokenResponse: VersionedMessage {
+package struct DescribeDelegationTokenResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...3 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -124,6 +124,11 @@ package struct DescribeDelegationTokenResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct DescribedDelegationToken: Message {

@@ -93,7 +93,7 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
 }
 
 /// The response of DescribeShareGroupOffsets (API 90), versions 0 to 1, flexible from 0.
-package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
+package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -121,6 +121,18 @@ package struct DescribeShareGroupOffsetsResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.groups {
+            for element1 in element0.topics {
+                for element2 in element1.partitions {
+                    if element2.errorCode != 0 { visit(element2.errorCode) }
+                }
+            }
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct DescribeShareGroupOffsetsResponseGroup: Message {

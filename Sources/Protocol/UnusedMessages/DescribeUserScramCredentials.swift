@@ -59,7 +59,7 @@ package struct DescribeUserScramCredentialsRequest: RequestMessage {
 }
 
 /// The response of DescribeUserScramCredentials (API 50), version 0, flexible from 0.
-package struct DescribeUserScramCredentialsResponse: VersionedMessage {
+package struct DescribeUserScramCredentialsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -94,6 +94,14 @@ package struct DescribeUserScramCredentialsResponse: VersionedMessage {
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.results {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct CredentialInfo: Message {

@@ -216,7 +216,7 @@ package struct EndQuorumEpochRequest: RequestMessage {
 }
 
 /// The response of EndQuorumEpoch (API 54), versions 0 to 1, flexible from 1.
-package struct EndQuorumEpochResponse: VersionedMessage {
+package struct EndQuorumEpochResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 1 }
 
@@ -272,6 +272,16 @@ package struct EndQuorumEpochResponse: VersionedMessage {
             if !self.nodeEndpoints.isEmpty {
                 writeTag(0, byteCount: arraySize(self.nodeEndpoints, version: version, flexible: true), out, &at)
                 writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
+            }
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
             }
         }
     }

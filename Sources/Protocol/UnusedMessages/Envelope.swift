@@ -42,7 +42,7 @@ package struct EnvelopeRequest: RequestMessage {
 }
 
 /// The response of Envelope (API 58), version 0, flexible from 0.
-package struct EnvelopeResponse: VersionedMessage {
+package struct EnvelopeResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -70,5 +70,10 @@ package struct EnvelopeResponse: VersionedMessage {
         writeNullableBytes(self.responseData, out, &at, flexible: true)
         writeInt16(self.errorCode, out, &at)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

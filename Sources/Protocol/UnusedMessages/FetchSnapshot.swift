@@ -168,7 +168,7 @@ package struct FetchSnapshotRequest: RequestMessage {
 }
 
 /// The response of FetchSnapshot (API 59), versions 0 to 1, flexible from 0.
-package struct FetchSnapshotResponse: VersionedMessage {
+package struct FetchSnapshotResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -218,6 +218,16 @@ package struct FetchSnapshotResponse: VersionedMessage {
         if version >= 1 && !self.nodeEndpoints.isEmpty {
             writeTag(0, byteCount: arraySize(self.nodeEndpoints, version: version, flexible: true), out, &at)
             writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
+        }
+    }
+
+    @inline(never)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

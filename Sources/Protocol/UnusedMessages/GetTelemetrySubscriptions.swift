@@ -33,7 +33,7 @@ package struct GetTelemetrySubscriptionsRequest: RequestMessage {
 }
 
 /// The response of GetTelemetrySubscriptions (API 71), version 0, flexible from 0.
-package struct GetTelemetrySubscriptionsResponse: VersionedMessage {
+package struct GetTelemetrySubscriptionsResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -83,5 +83,10 @@ package struct GetTelemetrySubscriptionsResponse: VersionedMessage {
         writeBool(self.deltaTemporality, out, &at)
         writeStrings(self.requestedMetrics, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -47,7 +47,7 @@ package struct PushTelemetryRequest: RequestMessage {
 }
 
 /// The response of PushTelemetry (API 72), version 0, flexible from 0.
-package struct PushTelemetryResponse: VersionedMessage {
+package struct PushTelemetryResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -73,5 +73,10 @@ package struct PushTelemetryResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

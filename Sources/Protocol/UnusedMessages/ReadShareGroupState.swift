@@ -93,7 +93,7 @@ package struct ReadShareGroupStateRequest: RequestMessage {
 }
 
 /// The response of ReadShareGroupState (API 84), version 0, flexible from 0.
-package struct ReadShareGroupStateResponse: VersionedMessage {
+package struct ReadShareGroupStateResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -118,6 +118,15 @@ package struct ReadShareGroupStateResponse: VersionedMessage {
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct PartitionResult: Message {

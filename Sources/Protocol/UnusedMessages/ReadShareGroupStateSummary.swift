@@ -93,7 +93,7 @@ package struct ReadShareGroupStateSummaryRequest: RequestMessage {
 }
 
 /// The response of ReadShareGroupStateSummary (API 87), versions 0 to 1, flexible from 0.
-package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
+package struct ReadShareGroupStateSummaryResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -118,6 +118,15 @@ package struct ReadShareGroupStateSummaryResponse: VersionedMessage {
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct PartitionResult: Message {

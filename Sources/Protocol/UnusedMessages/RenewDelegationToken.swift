@@ -47,7 +47,7 @@ package struct RenewDelegationTokenRequest: RequestMessage {
 }
 
 /// The response of RenewDelegationToken (API 39), versions 1 to 2, flexible from 2.
-package struct RenewDelegationTokenResponse: VersionedMessage {
+package struct RenewDelegationTokenResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...2 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -87,5 +87,10 @@ package struct RenewDelegationTokenResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

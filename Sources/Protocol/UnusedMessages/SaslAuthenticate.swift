@@ -44,7 +44,7 @@ package struct SaslAuthenticateRequest: RequestMessage {
 }
 
 /// The response of SaslAuthenticate (API 36), versions 0 to 2, flexible from 2.
-package struct SaslAuthenticateResponse: VersionedMessage {
+package struct SaslAuthenticateResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 2 }
 
@@ -96,5 +96,10 @@ package struct SaslAuthenticateResponse: VersionedMessage {
         if flexible {
             writeUVarint(0, out, &at)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

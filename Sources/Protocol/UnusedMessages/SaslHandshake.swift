@@ -32,7 +32,7 @@ package struct SaslHandshakeRequest: RequestMessage {
 }
 
 /// The response of SaslHandshake (API 17), versions 0 to 1, never flexible.
-package struct SaslHandshakeResponse: VersionedMessage {
+package struct SaslHandshakeResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { Int16.max }
 
@@ -58,5 +58,10 @@ package struct SaslHandshakeResponse: VersionedMessage {
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt16(self.errorCode, out, &at)
         writeStrings(self.mechanisms, out, &at, flexible: false)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

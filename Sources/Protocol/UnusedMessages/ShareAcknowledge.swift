@@ -144,7 +144,7 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 }
 
 /// The response of ShareAcknowledge (API 79), versions 1 to 2, flexible from 0.
-package struct ShareAcknowledgeResponse: VersionedMessage {
+package struct ShareAcknowledgeResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -193,6 +193,16 @@ package struct ShareAcknowledgeResponse: VersionedMessage {
         writeArray(self.responses, out, &at, version: version, flexible: true)
         writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.responses {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct LeaderIdAndEpoch: Message {

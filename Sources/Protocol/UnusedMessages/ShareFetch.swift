@@ -214,7 +214,7 @@ package struct ShareFetchRequest: RequestMessage {
 }
 
 /// The response of ShareFetch (API 78), versions 1 to 2, flexible from 0.
-package struct ShareFetchResponse: VersionedMessage {
+package struct ShareFetchResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -264,6 +264,17 @@ package struct ShareFetchResponse: VersionedMessage {
         writeArray(self.responses, out, &at, version: version, flexible: true)
         writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.responses {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+                if element1.acknowledgeErrorCode != 0 { visit(element1.acknowledgeErrorCode) }
+            }
+        }
     }
 
     package struct AcquiredRecords: Message {

@@ -38,7 +38,7 @@ package struct ShareGroupDescribeRequest: RequestMessage {
 }
 
 /// The response of ShareGroupDescribe (API 77), version 1, flexible from 0.
-package struct ShareGroupDescribeResponse: VersionedMessage {
+package struct ShareGroupDescribeResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -66,6 +66,13 @@ package struct ShareGroupDescribeResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.groups {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct Assignment: Message {

@@ -50,7 +50,7 @@ package struct ShareGroupHeartbeatRequest: RequestMessage {
 }
 
 /// The response of ShareGroupHeartbeat (API 76), version 1, flexible from 0.
-package struct ShareGroupHeartbeatResponse: VersionedMessage {
+package struct ShareGroupHeartbeatResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 1...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -95,6 +95,11 @@ package struct ShareGroupHeartbeatResponse: VersionedMessage {
         writeInt32(self.heartbeatIntervalMs, out, &at)
         writeNullableStruct(self.assignment, out, &at, version: version)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct Assignment: Message {

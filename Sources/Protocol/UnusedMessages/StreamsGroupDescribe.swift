@@ -48,7 +48,7 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
 }
 
 /// The response of StreamsGroupDescribe (API 89), versions 0 to 1, flexible from 0.
-package struct StreamsGroupDescribeResponse: VersionedMessage {
+package struct StreamsGroupDescribeResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -76,6 +76,13 @@ package struct StreamsGroupDescribeResponse: VersionedMessage {
         writeInt32(self.throttleTimeMs, out, &at)
         writeArray(self.groups, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.groups {
+            if element0.errorCode != 0 { visit(element0.errorCode) }
+        }
     }
 
     package struct Assignment: Message {

@@ -356,7 +356,7 @@ package struct StreamsGroupHeartbeatRequest: RequestMessage {
 }
 
 /// The response of StreamsGroupHeartbeat (API 88), versions 0 to 1, flexible from 0.
-package struct StreamsGroupHeartbeatResponse: VersionedMessage {
+package struct StreamsGroupHeartbeatResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -455,6 +455,11 @@ package struct StreamsGroupHeartbeatResponse: VersionedMessage {
         writeInt32(self.endpointInformationEpoch, out, &at)
         writeArray(self.partitionsByUserEndpoint, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct Endpoint: Message {

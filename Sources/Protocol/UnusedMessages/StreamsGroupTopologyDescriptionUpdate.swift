@@ -176,7 +176,7 @@ package struct StreamsGroupTopologyDescriptionUpdateRequest: RequestMessage {
 }
 
 /// The response of StreamsGroupTopologyDescriptionUpdate (API 93), version 0, flexible from 0.
-package struct StreamsGroupTopologyDescriptionUpdateResponse: VersionedMessage {
+package struct StreamsGroupTopologyDescriptionUpdateResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -207,5 +207,10 @@ package struct StreamsGroupTopologyDescriptionUpdateResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

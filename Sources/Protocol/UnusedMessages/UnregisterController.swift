@@ -32,7 +32,7 @@ package struct UnregisterControllerRequest: RequestMessage {
 }
 
 /// The response of UnregisterController (API 94), version 0, flexible from 0.
-package struct UnregisterControllerResponse: VersionedMessage {
+package struct UnregisterControllerResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -63,5 +63,10 @@ package struct UnregisterControllerResponse: VersionedMessage {
         writeInt16(self.errorCode, out, &at)
         writeNullableString(self.errorMessage, out, &at, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 }

@@ -110,7 +110,7 @@ package struct UpdateRaftVoterRequest: RequestMessage {
 }
 
 /// The response of UpdateRaftVoter (API 82), version 0, flexible from 0.
-package struct UpdateRaftVoterResponse: VersionedMessage {
+package struct UpdateRaftVoterResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...0 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -156,6 +156,11 @@ package struct UpdateRaftVoterResponse: VersionedMessage {
             writeTag(0, byteCount: self.currentLeader.size(version: version), out, &at)
             self.currentLeader.write(out, &at, version: version)
         }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
     }
 
     package struct CurrentLeader: Message, Equatable {

@@ -138,7 +138,7 @@ package struct VoteRequest: RequestMessage {
 }
 
 /// The response of Vote (API 52), versions 0 to 2, flexible from 0.
-package struct VoteResponse: VersionedMessage {
+package struct VoteResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...2 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -185,6 +185,16 @@ package struct VoteResponse: VersionedMessage {
         if version >= 1 && !self.nodeEndpoints.isEmpty {
             writeTag(0, byteCount: arraySize(self.nodeEndpoints, version: version, flexible: true), out, &at)
             writeArray(self.nodeEndpoints, out, &at, version: version, flexible: true)
+        }
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        if self.errorCode != 0 { visit(self.errorCode) }
+        for element0 in self.topics {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
         }
     }
 

@@ -146,7 +146,7 @@ package struct WriteShareGroupStateRequest: RequestMessage {
 }
 
 /// The response of WriteShareGroupState (API 85), versions 0 to 1, flexible from 0.
-package struct WriteShareGroupStateResponse: VersionedMessage {
+package struct WriteShareGroupStateResponse: ResponseMessage {
     package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
@@ -171,6 +171,15 @@ package struct WriteShareGroupStateResponse: VersionedMessage {
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.results, out, &at, version: version, flexible: true)
         writeUVarint(0, out, &at)
+    }
+
+    @_optimize(none)
+    package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
+        for element0 in self.results {
+            for element1 in element0.partitions {
+                if element1.errorCode != 0 { visit(element1.errorCode) }
+            }
+        }
     }
 
     package struct PartitionResult: Message {

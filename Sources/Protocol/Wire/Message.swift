@@ -31,9 +31,14 @@ package protocol VersionedMessage: Message {
     static var flexibleFrom: Int16 { get }
 }
 
+package protocol ResponseMessage: VersionedMessage {
+    /// Visits each error field that `version` has and that is not 0, at every depth.
+    func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void)
+}
+
 /// A request, which knows its API and the type of its answer.
 package protocol RequestMessage: VersionedMessage {
-    associatedtype Response: VersionedMessage
+    associatedtype Response: ResponseMessage
     static var apiKey: Int16 { get }
 }
 

@@ -43,6 +43,9 @@ package struct WireError: Error, Equatable, Sendable, CustomStringConvertible {
     }
 
     /// The field's path, as in `MetadataRequest.topics.name`; empty when hand-written code gave none.
+    /// The same error, for bytes that were read from this position of their frame.
+    package func offset(by start: Int) -> WireError { WireError(reason, at: position + start, label) }
+
     package var field: String { label.description }
 
     @usableFromInline

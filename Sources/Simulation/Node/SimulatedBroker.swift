@@ -4,7 +4,6 @@ import Metadata
 import Partitions
 import Ports
 import Quorum
-import Serving
 import SimulatedDisk
 import Vocabulary
 

@@ -1,7 +1,6 @@
 package import Broker
 package import Loops
 package import Partitions
-package import Serving
 package import Upkeep
 package import Vocabulary
 

@@ -4,9 +4,9 @@ import Records
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 @testable import Upkeep
 
 /// Admin requests whose command finds no controller.

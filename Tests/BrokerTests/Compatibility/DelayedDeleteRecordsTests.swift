@@ -6,7 +6,6 @@ import Vocabulary
 
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 struct DelayedDeleteRecordsTests {
     private let harness: BrokerHarness

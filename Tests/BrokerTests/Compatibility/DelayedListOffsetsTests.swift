@@ -4,9 +4,11 @@ import Records
 import Testing
 import Vocabulary
 
+@testable import Broker
+@testable import DataAPIs
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Requests
 
 /// The producer and the reader are on different loops.
 struct DelayedListOffsetsTests {
@@ -107,7 +109,8 @@ struct DelayedListOffsetsTests {
         let loops =
             code == .kafkaStorageError
             ? partition.takeOffline("failed").wake : try assign(leader: 2, isr: [2])
-        harness.loops[1].wake(loops, for: partition)
+        #expect(loops == LoopID(1).bit)
+        harness.loops[1].deliver(.advanced([partition]), now: harness.now)
         let response = try harness.answer(to: ListOffsetsRequest.self, from: reader)
         #expect(response?.topics[0].partitions[0].errorCode == code.rawValue)
     }
@@ -122,10 +125,10 @@ struct DelayedListOffsetsTests {
 
     @Test func `closing the connection drops the wait and its timer`() {
         harness.send(makeListOffsets("t"), from: reader)
-        #expect(!reader.loop.delayedListOffsets.isEmpty)
+        #expect(!reader.loop.observer(FsyncWaits.self).isEmpty)
         reader.loop.closed(reader.connection)
-        #expect(reader.loop.delayedListOffsets.isEmpty)
-        #expect(reader.loop.timers.nextWake == nil)
+        #expect(reader.loop.observer(FsyncWaits.self).isEmpty)
+        #expect(reader.loop.loop.timers.nextWake == nil)
     }
 
     @Test func `a forwarded request waits at the leader`() throws {

@@ -7,7 +7,6 @@ import Wire
 
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 struct ErrorTranslationTests {
     /// A response, and the code in it that is replaced before a version.
@@ -26,12 +25,10 @@ struct ErrorTranslationTests {
                 var response = Request.Response()
                 shape(&response)
                 for version in Request.validVersions where version <= last {
-                    let ticket = ReplyTicket(
-                        loop: LoopID(0), connection: 1, sequence: 0, correlationID: 0, apiKey: Request.apiKey,
-                        apiVersion: version, receivedAt: Instant(nanoseconds: 0))
+                    let context = RequestContext.of(apiKey: Request.apiKey, version: version)
                     for sent in [code, .none, .notCoordinator] {
                         response[keyPath: field] = sent.rawValue
-                        let frame = ticket.frame(response)
+                        let frame = EncodedResponse(response, for: context).frame
                         var at = version >= Request.flexibleFrom ? 9 : 8
                         let received = try Request.Response(frame.span.bytes, &at, version: version)[
                             keyPath: field]

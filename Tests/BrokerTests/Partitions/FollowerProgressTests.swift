@@ -2,7 +2,7 @@ import Testing
 import Vocabulary
 
 @testable import Partitions
-@testable import Serving
+@testable import Replication
 
 struct FollowerProgressTests {
     private func time(_ milliseconds: Int64) -> Instant { Instant(nanoseconds: milliseconds * 1_000_000) }

@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Replication
 
 struct FollowerTruncationTests {
     private let disk = SimulatedDisk()

@@ -8,7 +8,7 @@ import Vocabulary
 
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Upkeep
 
 struct LogScrubTests {
     let disk = SimulatedDisk()

@@ -2,9 +2,10 @@ import Messages
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
+@testable import Requests
 
 /// Behind one address for all brokers any of them serves every partition (`request.forwarding`).
 struct ForwardingTests {

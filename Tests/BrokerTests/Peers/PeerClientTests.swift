@@ -5,7 +5,7 @@ import Vocabulary
 import Wire
 
 @testable import Loops
-@testable import Serving
+@testable import Requests
 
 /// A dialogue with the client of other brokers: what it wants of the world, and what becomes of questions.
 struct PeerClientTests {

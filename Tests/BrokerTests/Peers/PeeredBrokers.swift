@@ -5,9 +5,9 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 
 /// Three brokers, a data loop each, that can connect to each other. Clients are told one address for all of them.
 final class PeeredBrokers {

@@ -4,6 +4,7 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import Broker
 @testable import Loops
 @testable import Upkeep
 
@@ -156,7 +157,7 @@ struct AdminEdgeTests {
             id: 2, clusterID: harness.broker.clusterID, incarnation: UUID128(high: 5, low: 5),
             endpoints: [BrokerEndpoint(name: "INTERNAL", host: "h", port: 1, securityProtocol: 0)],
             directories: [UUID128(high: 6, low: 6)], features: FeatureRange.served, startsFenced: false, stoppedCleanly: true)
-        harness.control.submit(.registerBroker(other)) { _ in }
+        harness.control.services.controller.submit(.registerBroker(other)) { _ in }
         harness.settle()
         var request = BrokerHarness.creation(of: "t", -1)
         var assignment = CreateTopicsRequest.CreatableReplicaAssignment()

@@ -41,7 +41,7 @@ struct AwaitingSpaceTests {
         harness.disks[0].limitSpace(to: nil)
         harness.advance(milliseconds: 1000)
         #expect(offline("orders", harness) == [])
-        #expect(harness.control.awaitingSpace.isEmpty)
+        #expect(harness.control.services.deferredLogs.isEmpty)
         #expect(try harness.produce(1, to: "orders", partition: last).errorCode == 0)
         try harness.restart()
         #expect(try harness.endOffset("orders", last) == 1)
@@ -56,7 +56,7 @@ struct AwaitingSpaceTests {
         #expect(try harness.deleteTopic("orders").errorCode == 0)
         harness.disks[0].limitSpace(to: nil)
         harness.advance(milliseconds: 1000)
-        #expect(harness.control.awaitingSpace.isEmpty)
+        #expect(harness.control.services.deferredLogs.isEmpty)
         #expect(try harness.createTopic("orders").errorCode == 0)
         #expect(try harness.produce(1, to: "orders").errorCode == 0)
     }
@@ -102,7 +102,7 @@ struct AwaitingSpaceTests {
         #expect(try harness.endOffset("orders", partition) == 3)
         #expect(try harness.produce(1, to: "orders", partition: partition).errorCode == 0)
         #expect(try harness.deleteTopic("orders").errorCode == 0)
-        #expect(harness.control.directories.map(\.partitionCount) == [0, 0])
+        #expect(harness.control.loop.directories.map(\.partitionCount) == [0, 0])
     }
 
     @Test func `a broker that cannot write down its term waits for room, and comes up`() throws {

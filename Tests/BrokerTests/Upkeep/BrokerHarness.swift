@@ -12,7 +12,6 @@ import Wire
 @testable import Broker
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 @testable import Upkeep
 
 /// A whole broker, quorum loop, control loop and one data loop, over in-memory disks and a clock that stands still until told.
@@ -97,6 +96,11 @@ final class BrokerHarness {
             instant: now.instant.adding(milliseconds: milliseconds),
             timestamp: Timestamp(milliseconds: now.timestamp.milliseconds + milliseconds))
         settle()
+    }
+
+    func queueMove(of key: TopicIDPartition, to directory: Int) {
+        let id = TopicPartition(topic: control.loop.image.topic(key.topic)?.name ?? "", partition: key.partition)
+        #expect(control.services.mover.move(id, to: disks[directory].name) == .none)
     }
 
     func hasLine(_ message: String) -> Bool { lines.contains { $0.message.contains(message) } }

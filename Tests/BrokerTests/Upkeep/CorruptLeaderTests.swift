@@ -4,6 +4,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -14,13 +15,13 @@ struct CorruptLeaderTests {
         let harness = try BrokerHarness()
         let control = harness.control
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
-        let partition = try #require(control.upkeep.partition(key))
+        let partition = try #require(control.loop.upkeep.partition(key))
         var change = PartitionChange(partitionEpoch: 1)
         (change.replicas, change.directories, change.isr) = (
             [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]
         )
-        control.image.replay(.partitionChanged(key, change), at: control.image.lastOffset + 1)
-        control.replaceCorruptLeader(partition)
+        control.loop.image.replay(.partitionChanged(key, change), at: control.loop.image.lastOffset + 1)
+        control.services.losses.replaceCorruptLeader(partition)
         var reported: [UUID128] = []
         for case .post(.quorum(.request(.command(_, let command)))) in control.takeOutbound() {
             if case .setDirectories(_, _, let places) = command { reported += places.map(\.directory) }

@@ -7,6 +7,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -77,7 +78,7 @@ struct DirectoryOrderTests {
         #expect(try harness.produce(1, to: "wide").errorCode == 0)
         for _ in 0..<3 { harness.advance(milliseconds: 60_000) }
         #expect(try harness.disks[0].list("").map(\.name).filter { $0.hasPrefix("wide") } == ["wide-0"])
-        #expect(harness.control.directories[0].partitionCount == 1)
+        #expect(harness.control.loop.directories[0].partitionCount == 1)
         try harness.restart()
         #expect(try harness.endOffset("wide") == 1)
     }
@@ -87,7 +88,7 @@ struct DirectoryOrderTests {
         let harness = try BrokerHarness()
         try harness.createTopic("orders")
         #expect(try harness.produce(3, to: "orders").errorCode == 0)
-        var image = harness.control.image
+        var image = harness.control.loop.image
         let old = try #require(image.topicIDs["orders"])
         let new = TopicID(high: 0, low: 1)
         try #require(new < old)
@@ -127,7 +128,7 @@ struct DirectoryOrderTests {
         harness.holdsWork = true
         harness.disks[0].limitSpace(to: 500)
         for _ in 0..<5 { harness.advance(milliseconds: 1000) }
-        #expect(harness.heldWork.count { $0.work is SpaceLook } == 1)
+        #expect(harness.heldWork.count { $0.work is SpaceCheck } == 1)
         #expect(harness.broker.disks[0].standing == .open)
         harness.releaseWork()
         #expect(harness.broker.disks[0].standing == .full)

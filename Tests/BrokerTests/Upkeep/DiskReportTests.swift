@@ -6,6 +6,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -28,25 +29,25 @@ struct DiskReportTests {
     @Test func `a full disk that has room again is reported as often as the controller knows otherwise`() throws {
         let me = harness.broker.config.nodeID
         let other = BrokerRegistration(id: BrokerID(me.value + 1), epoch: 1, incarnation: .zero, endpoints: [], isFenced: false)
-        control.image.replay(.brokerRegistered(other), at: control.image.lastOffset + 1)
-        let disk = control.directories[0].disk
-        control.failed(disk, DiskError(.noSpace, "write", "orders-0"))
+        control.loop.image.replay(.brokerRegistered(other), at: control.loop.image.lastOffset + 1)
+        let disk = control.loop.directories[0].disk
+        control.services.disks.failed(disk, DiskError(.noSpace, "write", "orders-0"))
         let first = try #require(reports().first)
         #expect(first.full == [disk.directoryID])
 
-        control.directories[0].hasRefused = false
         #expect(disk.set(.open, available: .max))
-        control.tellStrain()
+        control.services.disks.measureSpaceNow()
+        control.services.disks.reportToController()
         #expect(reports().isEmpty, "it could overtake the first, which is on its way")
 
-        control.image.replay(
-            .brokerDirectoriesStrained(me, epoch: control.brokerEpoch, full: first.full, strained: []), at: control.image.lastOffset + 1)
+        control.loop.image.replay(
+            .brokerDirectoriesStrained(me, epoch: control.loop.brokerEpoch, full: first.full, strained: []), at: control.loop.image.lastOffset + 1)
         control.deliver(.quorum(.commandEnded(id: first.id, .success(.done))), now: harness.now)
-        control.tellStrain()
+        control.services.disks.reportToController()
         let second = try #require(reports().first)
         #expect(second.full == [])
         control.deliver(.quorum(.commandEnded(id: second.id, .failure(QuorumNews.noLeader))), now: harness.now)
-        control.tellStrain()
+        control.services.disks.reportToController()
         #expect(reports().first?.full == [], "the controller has not heard of it")
     }
 
@@ -55,13 +56,13 @@ struct DiskReportTests {
         let topic = try #require(harness.broker.topology.current().byName["orders"])
         let me = harness.broker.config.nodeID
         let replicas = [me, BrokerID(me.value + 1)]
-        var job = ControlLoop.Job(
+        var job = LogOpenJob(
             id: TopicPartition(topic: "orders", partition: 0), topicID: topic.id,
             state: PartitionState(replicas: replicas, directories: [.zero, .zero], isr: replicas, leader: me), config: topic.config,
             directory: 0, exists: true, isHere: true, recovery: RecoveryStart(), disk: harness.disks[0], checkpoints: nil)
-        let leftover = ControlLoop.Opened.failed(.inconsistentTopicID(path: "orders-0", expected: topic.id, found: .zero))
-        #expect(control.flaw(of: job, leftover) == nil, "with both replicas so, nobody could lead")
+        let leftover = OpenedLog.failed(.inconsistentTopicID(path: "orders-0", expected: topic.id, found: .zero))
+        #expect(control.services.losses.flaw(of: job, leftover) == nil, "with both replicas so, nobody could lead")
         job.highWatermark = 1
-        #expect(control.flaw(of: job, leftover) != nil, "there was a log of the new topic's here")
+        #expect(control.services.losses.flaw(of: job, leftover) != nil, "there was a log of the new topic's here")
     }
 }

@@ -4,8 +4,8 @@ import Testing
 import Vocabulary
 import Wire
 
+@testable import Broker
 @testable import Loops
-@testable import Serving
 
 /// Every API of the control loop and of the descriptions, in every version, with bytes changed at random.
 struct HostileRequestTests {

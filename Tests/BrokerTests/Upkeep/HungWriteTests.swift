@@ -6,6 +6,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -41,7 +42,7 @@ struct HungWriteTests {
     @Test func `an fsync begins and completes after the write`() {
         harness.holdsSyncs = true
         partition.duringHungWrite {
-            harness.control.scheduleSync(of: partition)
+            harness.control.services.syncer.sync(partition)
             harness.settle()
         }
         harness.advance(milliseconds: 2)
@@ -53,7 +54,7 @@ struct HungWriteTests {
 
     @Test func `a failed directory goes offline at once and does not block shutdown`() throws {
         try partition.duringHungWrite { () throws in
-            harness.control.failed(partition.disk, DiskError(.offline, "write", "t-0"))
+            harness.control.services.disks.failed(partition.disk, DiskError(.offline, "write", "t-0"))
             #expect(partition.offlineReason != nil)
             #expect(try harness.produce(1, to: "other").errorCode == 0)
             harness.stop()
@@ -91,12 +92,12 @@ struct HungWriteTests {
 
     @Test func `a move to another log directory finishes after the write`() throws {
         partition.duringHungWrite {
-            harness.control.moves.wanted[partition.key] = 0
+            harness.queueMove(of: partition.key, to: 0)
             harness.settle()
             #expect(partition.offlineReason == nil)
         }
         harness.advance(milliseconds: 2)
-        #expect(harness.control.upkeep.partition(partition.key)?.disk.disk.name == "a")
+        #expect(harness.control.loop.upkeep.partition(partition.key)?.disk.disk.name == "a")
         #expect(try harness.endOffset("t") == 3)
     }
 }

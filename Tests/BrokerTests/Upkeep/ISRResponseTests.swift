@@ -7,6 +7,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -15,7 +16,7 @@ import Vocabulary
 struct ISRResponseTests {
     private let harness: BrokerHarness
     private let key: TopicIDPartition
-    private var partition: Partition { harness.control.upkeep.partition(key)! }
+    private var partition: Partition { harness.control.loop.upkeep.partition(key)! }
 
     init() throws {
         harness = try BrokerHarness(disks: [SimulatedDisk(name: "a"), SimulatedDisk(name: "b")])
@@ -31,7 +32,9 @@ struct ISRResponseTests {
         return state
     }
 
-    private func commit(_ state: PartitionState) { harness.control.assign(state, to: partition) }
+    private func commit(_ state: PartitionState) {
+        harness.control.services.roles.assign(state, to: partition)
+    }
 
     @discardableResult
     private func catchUp(_ follower: BrokerID) -> PartitionProposal? {
@@ -69,7 +72,7 @@ struct ISRResponseTests {
     }
 
     private func nextRequest() throws -> UInt64 {
-        harness.control.proposeISRs()
+        harness.control.services.isr.flush()
         let ids = harness.control.takeOutbound().compactMap { effect -> UInt64? in
             guard case .post(.quorum(.request(.command(let id, .alterPartitions)))) = effect else {
                 return nil
@@ -157,7 +160,7 @@ struct ISRResponseTests {
             commit(demoted)
             respond(to: first, state: state(11, isr: [1, 2]))
         }
-        harness.control.retryBusyPartitions()
+        harness.control.services.roles.retry()
         #expect(partition.place?.leader == 2)
     }
 
@@ -166,9 +169,9 @@ struct ISRResponseTests {
     {
         let old = partition
         let first = try propose(2)
-        harness.control.moves.wanted[key] = 1
+        harness.queueMove(of: key, to: 1)
         while old.offlineReason == nil, harness.step() {}
-        try #require(harness.control.moves.current?.released != nil)
+        try #require(harness.control.services.mover.current?.released != nil)
         if respondsDuringMove { respond(to: first, .ineligibleReplica) }
         harness.settle()
         #expect(partition !== old)

@@ -6,6 +6,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -76,7 +77,7 @@ struct IdleLogTests {
         harness.disks[0].clearFaults()
         for _ in 0..<12 { harness.advance(milliseconds: 1000) }
         let partition = try #require(harness.broker.topology.current().byName["orders"]?.partition(0))
-        let checkpoints = try #require(harness.control.directories[0].directory?.checkpoints)
+        let checkpoints = try #require(harness.control.loop.directories[0].directory?.checkpoints)
         #expect(checkpoints.marks(of: partition.id, partition.topicID).highWatermark == 3)
     }
 }

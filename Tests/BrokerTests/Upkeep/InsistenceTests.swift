@@ -2,6 +2,7 @@ import Metadata
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Upkeep
 
@@ -25,7 +26,7 @@ struct InsistenceTests {
 
     @Test func `a broker whose leader was lost asks the next one to be unfenced`() throws {
         let control = harness.control
-        control.insist(.unfenceBroker(1, epoch: control.brokerEpoch))
+        control.services.controller.submitWithRetry(.unfenceBroker(1, epoch: control.loop.brokerEpoch))
         let first = try #require(asked().first)
         answer(first, .failure(QuorumNews.noLeader))
         let second = try #require(asked().first)
@@ -36,12 +37,12 @@ struct InsistenceTests {
 
     @Test func `what was refused, and what an older registration said, is not asked again`() throws {
         let control = harness.control
-        control.insist(.unfenceBroker(1, epoch: control.brokerEpoch))
+        control.services.controller.submitWithRetry(.unfenceBroker(1, epoch: control.loop.brokerEpoch))
         answer(try #require(asked().first), .failure(MetadataError(.staleBrokerEpoch, "")))
         #expect(asked() == [])
-        control.insist(.unfenceBroker(1, epoch: control.brokerEpoch))
+        control.services.controller.submitWithRetry(.unfenceBroker(1, epoch: control.loop.brokerEpoch))
         let id = try #require(asked().first)
-        control.brokerEpoch += 1
+        control.loop.brokerEpoch += 1
         answer(id, .failure(QuorumNews.noLeader))
         #expect(asked() == [])
     }

@@ -3,6 +3,7 @@ import Metadata
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Upkeep
 
@@ -22,6 +23,6 @@ struct InternalTopicDeletionTests {
         }
         #expect(
             try harness.ask(request).responses.map(\.errorCode) == [ErrorCode.policyViolation.rawValue, 0])
-        #expect(harness.control.image.topicsByName.map(\.name) == [name])
+        #expect(harness.control.loop.image.topicsByName.map(\.name) == [name])
     }
 }

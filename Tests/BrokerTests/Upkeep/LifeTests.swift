@@ -7,6 +7,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -124,8 +125,8 @@ import Vocabulary
         let harness = try BrokerHarness()
         harness.settles = false
         harness.send(BrokerHarness.creation(of: "wide", 500))
-        while harness.control.running.isEmpty { _ = harness.step() }
-        let first = try #require(harness.control.running.values.first)
+        while harness.control.services.topics.all.isEmpty { _ = harness.step() }
+        let first = try #require(harness.control.services.topics.all.values.first)
         #expect(first.partitions.count < 500)
         var topic = DeleteTopicsRequest.DeleteTopicState()
         topic.name = "wide"
@@ -268,17 +269,17 @@ import Vocabulary
         let harness = try BrokerHarness()
         let topicID = try harness.createTopic("orders").topicId
         let key = TopicIDPartition(topic: topicID, partition: 0)
-        let config = try #require(harness.control.running[topicID]).config
-        func opened(_ replicas: [BrokerID], wasInPlace: Bool) -> (ControlLoop.Opened, UnsoundReplica?) {
-            let job = ControlLoop.Job(
+        let config = try #require(harness.control.services.topics.all[topicID]).config
+        func opened(_ replicas: [BrokerID], wasInPlace: Bool) -> (OpenedLog, UnsoundReplica?) {
+            let job = LogOpenJob(
                 id: TopicPartition(topic: "orders", partition: 0), topicID: topicID,
                 state: PartitionState(replicas: replicas, directories: replicas.map { _ in .zero }, isr: replicas, leader: 1),
                 config: config, directory: 0, exists: false, isHere: true, recovery: RecoveryStart(), disk: SimulatedDisk(),
                 checkpoints: nil, highWatermark: wasInPlace ? 0 : nil)
             let outcome = job.run(now: 0)
-            return (outcome, harness.control.flaw(of: job, outcome))
+            return (outcome, harness.control.services.losses.flaw(of: job, outcome))
         }
-        let place = harness.control.directories[0].disk.directoryID
+        let place = harness.control.loop.directories[0].disk.directoryID
         let (vanished, flaw) = opened([1, 2, 3], wasInPlace: true)
         guard case .vanished = vanished else {
             Issue.record("\(vanished)")

@@ -5,6 +5,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Upkeep
@@ -24,10 +25,10 @@ struct LogMoveFailureTests {
         key = try #require(harness.broker.topology.current().topic(named: "t")?.partition(0)).key
     }
 
-    private var location: String? { harness.control.upkeep.partition(key)?.disk.disk.name }
+    private var location: String? { harness.control.loop.upkeep.partition(key)?.disk.disk.name }
 
     private func move(to index: Int) {
-        harness.control.moves.wanted[key] = index
+        harness.queueMove(of: key, to: index)
         harness.settle()
     }
 
@@ -35,13 +36,13 @@ struct LogMoveFailureTests {
         source.fail(.open, with: .noSpace, times: .max)
         move(to: 0)
         #expect(location == "source")
-        #expect(try harness.control.upkeep.partition(key)?.withLog { log, _ in log.syncedOffset } == 3)
+        #expect(try harness.control.loop.upkeep.partition(key)?.withLog { log, _ in log.syncedOffset } == 3)
     }
 
     @Test func `the copy is kept if the source fails after it was marked incomplete`() throws {
         source.fail(.sync, with: .io(5), times: .max)
         move(to: 0)
-        #expect(harness.control.upkeep.partition(key)?.offlineReason != nil)
+        #expect(harness.control.loop.upkeep.partition(key)?.offlineReason != nil)
         for disk in harness.disks { disk.crash() }
         try harness.restart()
         #expect(try harness.endOffset("t") == 3)
@@ -49,7 +50,8 @@ struct LogMoveFailureTests {
 
     @Test func `the directory of an earlier move is removed first`() throws {
         destination.setBytes([1], of: "t-0/00000000000000000000.log")
-        try harness.control.directories[0].directory?.markIncomplete(TopicPartition(topic: "t", partition: 0))
+        try harness.control.loop.directories[0].directory?.markIncomplete(
+            TopicPartition(topic: "t", partition: 0))
         move(to: 0)
         #expect(location == "destination")
         #expect(try harness.endOffset("t") == 3)

@@ -5,6 +5,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Metadata
 @testable import Partitions
 @testable import Upkeep
@@ -20,7 +21,7 @@ struct LogReporterTests {
         let partition = Partition(
             id: id, topicID: key.topic, disk: BrokerDisk(disk: disk, directoryID: .zero), log: log,
             writeCaching: false)
-        var image = harness.control.image
+        var image = harness.control.loop.image
         var reporter = LogReporter(broker: 1)
         reporter.noteLoss(of: key, highWatermark: 7, isTotal: true)
         for (epoch, leader, isr): (Int32, BrokerID, [BrokerID]) in [(10, 2, isr), (11, .none, [])] {

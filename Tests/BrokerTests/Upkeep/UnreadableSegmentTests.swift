@@ -5,10 +5,10 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import CommitLog
 @testable import Loops
 @testable import Partitions
-@testable import Serving
 @testable import Upkeep
 
 struct UnreadableSegmentTests {
@@ -18,16 +18,16 @@ struct UnreadableSegmentTests {
         let control = harness.control
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
         _ = try harness.produce(3, to: "t")
-        let partition = try #require(control.upkeep.partition(key))
+        let partition = try #require(control.loop.upkeep.partition(key))
         var change = PartitionChange(partitionEpoch: 1)
         (change.replicas, change.directories, change.isr) = (
             [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]
         )
-        control.image.replay(.partitionChanged(key, change), at: control.image.lastOffset + 1)
+        control.loop.image.replay(.partitionChanged(key, change), at: control.loop.image.lastOffset + 1)
         harness.disks[0].fail(.read, with: .io(5))
         let scrub = LogScrub([partition])
         while scrub.step() {}
-        control.ended(scrub)
+        control.services.scrubber.stepEnded(scrub)
         #expect(partition.isLed == !hasPeer)
     }
 
@@ -39,9 +39,9 @@ struct UnreadableSegmentTests {
         let slice = try #require(try reader.read(from: 0, maxBytes: 1, bound: 3, minOneBatch: true))
         try harness.disks[0].truncate(slice.file, to: 70)
         harness.advance(milliseconds: 1000)
-        #expect(harness.control.scrubbing.lost == 0)
+        #expect(harness.control.services.scrubber.lostCount == 0)
         harness.control.deliver(.segmentUnreadable(harness.disks[0], slice.file), now: harness.now)
         harness.advance(milliseconds: 1000)
-        #expect(harness.control.scrubbing.lost == 1)
+        #expect(harness.control.services.scrubber.lostCount == 1)
     }
 }

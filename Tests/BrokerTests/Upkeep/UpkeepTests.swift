@@ -7,6 +7,7 @@ import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Broker
 @testable import Loops
 @testable import Partitions
 @testable import Quorum
@@ -174,7 +175,7 @@ import Vocabulary
         // The first rounds make the leader epochs durable, without which nothing below can be left unread.
         for _ in 0..<400 { harness.advance(milliseconds: 1000) }
         let log = try #require(harness.broker.topology.current().byName["orders"])
-        let known = harness.control.directories[0].directory?.checkpoints.marks(of: TopicPartition(topic: "orders", partition: 0), log.id)
+        let known = harness.control.loop.directories[0].directory?.checkpoints.marks(of: TopicPartition(topic: "orders", partition: 0), log.id)
         #expect(known == LogMarks(recoveryPoint: 200, startOffset: 0, highWatermark: 200))
         try harness.restart()
         let line = try #require(harness.lines.first { $0.message == "Opened the logs." })

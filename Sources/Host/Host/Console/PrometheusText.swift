@@ -33,7 +33,7 @@ package enum PrometheusText {
             &text, "broker_connections_refused_total", "Connections closed for an invalid request or an exceeded limit.",
             sum(\.connectionsRefused))
         counter(
-            &text, "broker_forwarded_requests_total", "Requests forwarded to partition leaders.",
+            &text, "broker_forwarded_requests_total", "Requests, or parts of them, forwarded to other brokers.",
             sum(\.forwardedRequests))
         counter(
             &text, "broker_forwarding_errors_total", "Forwarded requests that got no response.",
@@ -171,20 +171,26 @@ package enum PrometheusText {
     @_optimize(none)
     private static func requests(_ text: inout String, _ loops: [LoopCounters]) {
         var histograms = ""
-        for api in ServedAPIs.all {
+        var errorCounts = ""
+        for api in ApiKey.allCases {
             let index = Int(api.rawValue)
             var count: UInt64 = 0
             var nanoseconds: UInt64 = 0
             var buckets = [UInt64](repeating: 0, count: InlineHistogram.bounds.count + 1)
+            var errors: [ErrorCode: UInt64] = [:]
             for loop in loops where index < loop.requests.count {
+                errors.merge(loop.requests[index].errors, uniquingKeysWith: +)
                 count += loop.requests[index].count
                 nanoseconds += loop.requests[index].nanoseconds
                 for (bucket, value) in loop.requests[index].buckets.values.enumerated() {
                     buckets[bucket] += value
                 }
             }
-            if count == 0 { continue }
             let name = "\(api)"
+            for (code, total) in errors.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
+                errorCounts += "broker_request_errors_total\(labels(["api": name, "error": code.name])) \(total)\n"
+            }
+            if count == 0 { continue }
             var running: UInt64 = 0
             for (bucket, bound) in InlineHistogram.bounds.enumerated() {
                 running += buckets[bucket]
@@ -199,6 +205,8 @@ package enum PrometheusText {
             &text, "broker_request_seconds", "histogram",
             "Time from receiving a request to sending its response, including long polls.")
         text += histograms
+        head(&text, "broker_request_errors_total", "counter", "Error codes in responses, one for each partition or group that failed.")
+        text += errorCounts
     }
 
     private static func counter(_ text: inout String, _ name: String, _ help: String, _ value: UInt64) {

@@ -1,6 +1,5 @@
 package import Broker
 package import Loops
-import Serving
 import Synchronization
 import Upkeep
 import Vocabulary

@@ -1,0 +1,65 @@
+package import Loops
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// AlterPartitionReassignments (45). Source: KIP-455.
+package final class AlterPartitionReassignmentsHandler: AnyBrokerHandler {
+    private let controller: ControllerClient
+
+    package init(controller: ControllerClient) { self.controller = controller }
+
+    package static func accesses(of request: AlterPartitionReassignmentsRequest, version: Int16) -> [Access] {
+        [Access(.alter, .cluster)]
+    }
+
+    package static func errorResponse(
+        to request: AlterPartitionReassignmentsRequest, _ error: ErrorCode, version: Int16
+    ) -> AlterPartitionReassignmentsResponse {
+        var response = AlterPartitionReassignmentsResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(
+        _ request: AlterPartitionReassignmentsRequest, _ reply: Reply<AlterPartitionReassignmentsResponse>
+    ) {
+        let moves = request.topics.flatMap { topic in
+            topic.partitions.map {
+                Reassignment(
+                    topic: topic.name, partition: $0.partitionIndex,
+                    replicas: $0.replicas?.map { BrokerID($0) })
+            }
+        }
+        controller.submit(
+            .reassignPartitions(moves, allowsFactorChange: request.allowReplicationFactorChange),
+            deadline: reply.context.deadline(afterMs: request.timeoutMs)
+        ) { outcome in
+            var response = AlterPartitionReassignmentsResponse()
+            response.allowReplicationFactorChange = request.allowReplicationFactorChange
+            // The Java client retries NOT_CONTROLLER only at the top level.
+            if let error = outcome.error, error.code == .notController {
+                (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
+            }
+            response.responses = outcome.resultsByTopic(
+                for: moves.map { PartitionName(topic: $0.topic, partition: $0.partition) }
+            ).map { name, results in
+                var topic = AlterPartitionReassignmentsResponse.ReassignableTopicResponse()
+                topic.name = name
+                topic.partitions = results.map { result in
+                    var partition = AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
+                    (partition.partitionIndex, partition.errorCode) = (
+                        result.partition, result.error?.code.rawValue ?? 0
+                    )
+                    partition.errorMessage =
+                        result.error?.code == .noReassignmentInProgress ? nil : result.error?.message
+                    return partition
+                }
+                return topic
+            }
+            reply.send(response)
+        }
+    }
+}

@@ -1,0 +1,72 @@
+import HashTreeCollections
+package import Loops
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// AlterReplicaLogDirs (34): moves replicas between a broker's log directories. Source: KIP-113.
+package final class AlterReplicaLogDirsHandler: APIHandler {
+    private let mover: LogMover
+
+    package init(mover: LogMover) { self.mover = mover }
+
+    package static func accesses(of request: AlterReplicaLogDirsRequest, version: Int16) -> [Access] {
+        [Access(.alter, .cluster)]
+    }
+
+    package static func route(_ request: AlterReplicaLogDirsRequest, with router: Router) -> Route<
+        AlterReplicaLogDirsRequest
+    > {
+        guard router.isBrokerAmbiguous else { return Route(to: router.intendedBroker) }
+        // The request does not name its broker. Only one that has all the replicas can be meant.
+        let image = router.topology.image
+        var candidates = Set(image.brokersByID.map(\.id))
+        for topic in request.dirs.flatMap(\.topics) {
+            guard let id = image.topicIDs[topic.name] else { continue }
+            for index in topic.partitions {
+                if let state = image.partition(id, index) { candidates.formIntersection(state.replicas) }
+            }
+        }
+        guard candidates.count == 1, let broker = candidates.first else {
+            return Route(rejecting: .invalidRequest)
+        }
+        return Route(to: router.broker(broker))
+    }
+
+    package static func errorResponse(
+        to request: AlterReplicaLogDirsRequest, _ error: ErrorCode, version: Int16
+    ) -> AlterReplicaLogDirsResponse {
+        response(to: request) { _, _ in error }
+    }
+
+    package func handle(_ request: AlterReplicaLogDirsRequest, _ reply: Reply<AlterReplicaLogDirsResponse>) {
+        reply.send(Self.response(to: request, move: mover.move))
+    }
+
+    private static func response(
+        to request: AlterReplicaLogDirsRequest, move: (TopicPartition, _ path: String) -> ErrorCode
+    ) -> AlterReplicaLogDirsResponse {
+        var results: [ExactText: [AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult]] = [:]
+        for directory in request.dirs {
+            for topic in directory.topics {
+                for index in Set(topic.partitions).sorted() {
+                    var result = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult()
+                    result.partitionIndex = index
+                    result.errorCode =
+                        move(TopicPartition(topic: topic.name, partition: index), directory.path).rawValue
+                    results[topic.name.exact, default: []].append(result)
+                }
+            }
+        }
+        var response = AlterReplicaLogDirsResponse()
+        response.results = results.keys.sorted().map { name in
+            var topic = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult()
+            (topic.topicName, topic.partitions) = (name.text, results[name]!)
+            return topic
+        }
+        return response
+    }
+}

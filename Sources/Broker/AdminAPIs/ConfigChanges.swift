@@ -1,0 +1,106 @@
+import Loops
+import Metadata
+import Upkeep
+import Vocabulary
+
+/// The resources of one AlterConfigs or IncrementalAlterConfigs request: those that go to the controller, and
+/// those that are rejected at once.
+final class ConfigChanges {
+    struct Key: Hashable {
+        let type: Int8
+        let name: ExactText
+
+        init(type: Int8, name: String) { (self.type, self.name) = (type, name.exact) }
+        init(_ resource: ConfigResource) { self.init(type: resource.kind.rawValue, name: resource.name) }
+
+        var isLogger: Bool { type == ConfigResource.Kind.brokerLogger.rawValue }
+    }
+
+    typealias Result = (key: Key, error: MetadataError?)
+
+    private static let logLevels: [String] = ["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"]
+
+    private unowned let loop: ControlEnvironment
+    private unowned let controller: ControllerClient
+    /// Each with the names of the configurations that get a value.
+    private var accepted: [(resource: ConfigResource, names: [String])] = []
+    private var rejected: [Result] = []
+    private var rejectedKeys: Set<Key> = []
+
+    init(loop: ControlEnvironment, controller: ControllerClient) {
+        self.loop = loop
+        self.controller = controller
+    }
+
+    /// A resource is rejected once, however often the request names it.
+    func reject(_ key: Key, _ code: ErrorCode, _ message: String) {
+        if rejectedKeys.insert(key).inserted { rejected.append((key, MetadataError(code, message))) }
+    }
+
+    /// A value that is too long is not even sent to the controller.
+    /// - Returns: nil if the resource was rejected.
+    func accept(_ key: Key, values: [String?], setting names: [String]) -> ConfigResource? {
+        do throws(MetadataError) { for value in values { try ConfigDefinition.checkSize(of: value) } } catch {
+            reject(key, error.code, error.message)
+            return nil
+        }
+        guard let kind = ConfigResource.Kind(rawValue: key.type) else {
+            reject(key, .invalidRequest, "Unknown resource type \(key.type)")
+            return nil
+        }
+        if kind == .broker, !key.name.text.isEmpty, !checkIsThisBroker(key) { return nil }
+        accepted.append((ConfigResource(kind, key.name.text), names))
+        return accepted.last?.resource
+    }
+
+    /// The log level is fixed at the start, unlike in Kafka (KIP-412).
+    func rejectLogLevels(_ key: Key, _ levels: [(logger: String, level: String?)]) {
+        guard checkIsThisBroker(key) else { return }
+        for (logger, level) in levels {
+            if logger != "root" { return reject(key, .invalidConfig, "Logger \(logger) does not exist!") }
+            guard let level, !Self.logLevels.contains(level) else { continue }
+            return reject(
+                key, .invalidConfig,
+                "Cannot set the log level of \(logger) to \(level) as it is not a supported log level. "
+                    + "Valid log levels are \(Self.logLevels.joined(separator: ", "))")
+        }
+        reject(key, .invalidRequest, "Log levels cannot be changed while the broker runs.")
+    }
+
+    /// - Parameter command: must cover exactly the accepted resources.
+    func submit(_ command: MetadataCommand, isValidation: Bool, completion: @escaping ([Result]) -> Void) {
+        if accepted.isEmpty { return completion(rejected) }
+        controller.submit(command) { [self] outcome in
+            guard case .done(.configsAltered(let results)) = outcome else {
+                return completion(rejected + accepted.map { (Key($0.resource), outcome.failure) })
+            }
+            let stored = Set(results.filter { $0.error == nil && !isValidation }.map { Key($0.resource) })
+            for (resource, names) in accepted where resource.kind == .broker && stored.contains(Key(resource))
+            { warnIfStatic(names) }
+            completion(rejected + results.map { (Key($0.resource), $0.error) })
+        }
+    }
+
+    /// The successful response would otherwise suggest that the change has taken effect.
+    private func warnIfStatic(_ names: [String]) {
+        let inert = Set(
+            names.compactMap { ConfigCatalogue.broker[$0] }.filter { $0.effect != .now }.map(\.name))
+        if inert.isEmpty { return }
+        loop.log(
+            .warning, "Stored configuration changes that have no effect on the running broker.",
+            [("configs", inert.sorted().joined(separator: ","))])
+    }
+
+    private func checkIsThisBroker(_ key: Key) -> Bool {
+        guard let id = Int32(key.name.text) else {
+            reject(key, .invalidRequest, "Node id must be an integer, but it is: \(key.name)")
+            return false
+        }
+        if id != loop.nodeID.value {
+            reject(
+                key, .invalidRequest,
+                "Unexpected broker id, expected \(loop.nodeID), but received \(key.name)")
+        }
+        return id == loop.nodeID.value
+    }
+}

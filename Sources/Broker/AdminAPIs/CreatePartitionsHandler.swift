@@ -1,0 +1,59 @@
+package import Loops
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// CreatePartitions (37). Source: KIP-195.
+package final class CreatePartitionsHandler: AnyBrokerHandler {
+    private let controller: ControllerClient
+
+    package init(controller: ControllerClient) { self.controller = controller }
+
+    package static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] {
+        request.topics.map { Access(.alter, topic: $0.name) }
+    }
+
+    package static func errorResponse(to request: CreatePartitionsRequest, _ error: ErrorCode, version: Int16)
+        -> CreatePartitionsResponse
+    {
+        response(to: request, MetadataError(error))
+    }
+
+    package func handle(_ request: CreatePartitionsRequest, _ reply: Reply<CreatePartitionsResponse>) {
+        let partitions = request.topics.map { topic in
+            NewPartitions(
+                topic: topic.name, count: topic.count,
+                assignments: topic.assignments?.map { $0.brokerIds.map { BrokerID($0) } })
+        }
+        controller.submit(
+            .createPartitions(partitions, validateOnly: request.validateOnly),
+            deadline: reply.context.deadline(afterMs: request.timeoutMs)
+        ) { outcome in
+            guard case .done(.partitionsCreated(let created)) = outcome else {
+                return reply.send(Self.response(to: request, outcome.failure))
+            }
+            var response = CreatePartitionsResponse()
+            response.results = created.map { Self.result($0.topic, $0.error) }
+            reply.send(response)
+        }
+    }
+
+    private static func response(to request: CreatePartitionsRequest, _ error: MetadataError)
+        -> CreatePartitionsResponse
+    {
+        var response = CreatePartitionsResponse()
+        response.results = request.topics.map { result($0.name, error) }
+        return response
+    }
+
+    private static func result(_ name: String, _ error: MetadataError?)
+        -> CreatePartitionsResponse.CreatePartitionsTopicResult
+    {
+        var result = CreatePartitionsResponse.CreatePartitionsTopicResult()
+        result.name = name
+        (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
+        return result
+    }
+}

@@ -1,0 +1,95 @@
+package import Loops
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// CreateTopics (19). Source: KIP-4, KIP-464 (defaults), KIP-516 (ids), KIP-525 (configurations in the response).
+package final class CreateTopicsHandler: AnyBrokerHandler {
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        self.loop = loop
+        self.controller = controller
+    }
+
+    package static func accesses(of request: CreateTopicsRequest, version: Int16) -> [Access] {
+        request.topics.map { Access(.create, topic: $0.name) }
+    }
+
+    package static func errorResponse(to request: CreateTopicsRequest, _ error: ErrorCode, version: Int16)
+        -> CreateTopicsResponse
+    {
+        response(to: request, MetadataError(error))
+    }
+
+    package func handle(_ request: CreateTopicsRequest, _ reply: Reply<CreateTopicsResponse>) {
+        let topics = request.topics.map { topic in
+            NewTopic(
+                name: topic.name, partitionCount: topic.numPartitions,
+                replicationFactor: topic.replicationFactor,
+                assignments: topic.assignments.map { ($0.partitionIndex, $0.brokerIds.map { BrokerID($0) }) },
+                configs: topic.configs.map { ($0.name, $0.value) })
+        }
+        controller.submit(
+            .createTopics(topics, validateOnly: request.validateOnly),
+            deadline: reply.context.deadline(afterMs: request.timeoutMs)
+        ) { [unowned self] outcome in
+            guard case .done(.topicsCreated(let created)) = outcome else {
+                return reply.send(Self.response(to: request, outcome.failure))
+            }
+            reply.send(response(to: request, created, includesConfigs: reply.version >= 5))
+        }
+    }
+
+    private func response(to request: CreateTopicsRequest, _ created: [CreatedTopic], includesConfigs: Bool)
+        -> CreateTopicsResponse
+    {
+        let configs = TopicConfigAnswers(loop.effectiveConfigs, Self.config)
+        // A topic that was created occurs once in the request.
+        let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
+        var response = CreateTopicsResponse()
+        response.topics = created.map { topic in
+            var result = Self.result(topic.name, topic.error)
+            if topic.error != nil { return result }
+            (result.topicId, result.numPartitions, result.replicationFactor) = (
+                topic.id, topic.partitionCount, topic.replicationFactor
+            )
+            guard includesConfigs else { return result }
+            var overrides: [String: String] = [:]
+            for (name, value) in InternalTopic(named: topic.name)?.pinnedConfigs ?? [] {
+                overrides[name] = value
+            }
+            for config in asked[topic.name.exact]?.configs ?? [] { overrides[config.name] = config.value }
+            result.configs = configs(overrides)
+            return result
+        }
+        return response
+    }
+
+    private static func response(to request: CreateTopicsRequest, _ error: MetadataError)
+        -> CreateTopicsResponse
+    {
+        var response = CreateTopicsResponse()
+        response.topics = request.topics.map { result($0.name, error) }
+        return response
+    }
+
+    private static func config(_ config: ResolvedConfig) -> CreateTopicsResponse.CreatableTopicConfigs {
+        var result = CreateTopicsResponse.CreatableTopicConfigs()
+        (result.name, result.value) = (config.name, config.isSensitive ? nil : config.value)
+        (result.configSource, result.isSensitive) = (config.source.rawValue, config.isSensitive)
+        return result
+    }
+
+    private static func result(_ name: String, _ error: MetadataError?)
+        -> CreateTopicsResponse.CreatableTopicResult
+    {
+        var result = CreateTopicsResponse.CreatableTopicResult()
+        result.name = name
+        (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
+        return result
+    }
+}

@@ -1,0 +1,70 @@
+package import Loops
+package import Messages
+import Partitions
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// DeleteRecords (21): advances log start offsets. Source: KIP-107.
+package final class DeleteRecordsHandler: APIHandler {
+    private let deleter: RecordDeleter
+
+    package init(deleter: RecordDeleter) { self.deleter = deleter }
+
+    package static func accesses(of request: DeleteRecordsRequest, version: Int16) -> [Access] {
+        request.topics.map { Access(.delete, topic: $0.name) }
+    }
+
+    package static func route(_ request: DeleteRecordsRequest, with router: Router) -> Route<
+        DeleteRecordsRequest
+    > {
+        let forwarding = Forwarding.toLeader(waitMs: max(request.timeoutMs, PendingFsync.waitMaxMs))
+        return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, forwarding) {
+            router.leader(ofTopic: $0.name, partition: $1.partitionIndex)
+        }
+    }
+
+    package static func errorResponse(to request: DeleteRecordsRequest, _ error: ErrorCode, version: Int16)
+        -> DeleteRecordsResponse
+    {
+        response(to: request) { (-1, error) }
+    }
+
+    package func handle(_ request: DeleteRecordsRequest, _ reply: Reply<DeleteRecordsResponse>) {
+        let deletions = request.topics.flatMap { topic in
+            topic.partitions.map {
+                (
+                    partition: TopicPartition(topic: topic.name, partition: $0.partitionIndex),
+                    offset: $0.offset
+                )
+            }
+        }
+        deleter.delete(
+            deletions, timeoutMs: request.timeoutMs,
+            deadline: reply.context.deadline(afterMs: request.timeoutMs)
+        ) { outcomes in
+            var rest = outcomes[...]
+            reply.send(Self.response(to: request) { rest.removeFirst() })
+        }
+    }
+
+    private static func response(to request: DeleteRecordsRequest, nextOutcome: () -> RecordDeleter.Outcome)
+        -> DeleteRecordsResponse
+    {
+        var response = DeleteRecordsResponse()
+        response.topics = request.topics.map { asked in
+            var topic = DeleteRecordsResponse.DeleteRecordsTopicResult()
+            topic.name = asked.name
+            topic.partitions = asked.partitions.map { partition in
+                let (start, error) = nextOutcome()
+                var result = DeleteRecordsResponse.DeleteRecordsPartitionResult()
+                (result.partitionIndex, result.lowWatermark, result.errorCode) = (
+                    partition.partitionIndex, start.value, error.rawValue
+                )
+                return result
+            }
+            return topic
+        }
+        return response
+    }
+}

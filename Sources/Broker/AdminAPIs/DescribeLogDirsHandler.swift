@@ -1,0 +1,74 @@
+package import Loops
+package import Messages
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// DescribeLogDirs (35): the replicas in each log directory, and their sizes. Source: KIP-113, KIP-827.
+package final class DescribeLogDirsHandler: APIHandler {
+    private let inventory: LogDirectoryInventory
+
+    package init(inventory: LogDirectoryInventory) { self.inventory = inventory }
+
+    package static func accesses(of request: DescribeLogDirsRequest, version: Int16) -> [Access] {
+        [Access(.describe, .cluster)]
+    }
+
+    package static func route(_ request: DescribeLogDirsRequest, with router: Router) -> Route<
+        DescribeLogDirsRequest
+    > {
+        Route(to: router.intendedBroker)
+    }
+
+    package static func errorResponse(to request: DescribeLogDirsRequest, _ error: ErrorCode, version: Int16)
+        -> DescribeLogDirsResponse
+    {
+        var response = DescribeLogDirsResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: DescribeLogDirsRequest, _ reply: Reply<DescribeLogDirsResponse>) {
+        let wanted = request.topics?.reduce(into: [ExactText: Set<Int32>]()) {
+            $0[$1.topic.exact, default: []].formUnion($1.partitions)
+        }
+        var response = DescribeLogDirsResponse()
+        response.results = inventory.describe(wanted).map { directory in
+            var result = DescribeLogDirsResponse.DescribeLogDirsResult()
+            result.logDir = directory.path
+            guard !directory.isOffline else {
+                result.errorCode = ErrorCode.kafkaStorageError.rawValue
+                return result
+            }
+            (result.totalBytes, result.usableBytes, result.isCordoned) = (
+                directory.totalBytes, directory.usableBytes, directory.isCordoned
+            )
+            result.topics = directory.topics.map { name, partitions in
+                Self.topic(name, partitions.map { Self.partition($0.index, bytes: $0.bytes) })
+            }
+            if let (id, lag) = directory.incoming {
+                var future = Self.partition(id.partition, bytes: 0)
+                (future.offsetLag, future.isFutureKey) = (lag, true)
+                result.topics.append(Self.topic(id.topic, [future]))
+            }
+            return result
+        }
+        reply.send(response)
+    }
+
+    private static func topic(
+        _ name: String, _ partitions: [DescribeLogDirsResponse.DescribeLogDirsPartition]
+    ) -> DescribeLogDirsResponse.DescribeLogDirsTopic {
+        var topic = DescribeLogDirsResponse.DescribeLogDirsTopic()
+        (topic.name, topic.partitions) = (name, partitions)
+        return topic
+    }
+
+    private static func partition(_ index: Int32, bytes: Int64)
+        -> DescribeLogDirsResponse.DescribeLogDirsPartition
+    {
+        var partition = DescribeLogDirsResponse.DescribeLogDirsPartition()
+        (partition.partitionIndex, partition.partitionSize) = (index, bytes)
+        return partition
+    }
+}

@@ -1,0 +1,87 @@
+package import Loops
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// ElectLeaders (43): preferred and unclean elections. Source: KIP-460.
+package final class ElectLeadersHandler: AnyBrokerHandler {
+    /// Below the clients' default `request.timeout.ms`, so that they learn the cause.
+    private static let retryMaxMs: Int32 = 15_000
+
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        self.loop = loop
+        self.controller = controller
+    }
+
+    package static func accesses(of request: ElectLeadersRequest, version: Int16) -> [Access] {
+        [Access(.alter, .cluster)]
+    }
+
+    package static func errorResponse(to request: ElectLeadersRequest, _ error: ErrorCode, version: Int16)
+        -> ElectLeadersResponse
+    {
+        var response = response(to: request, .refused(MetadataError(error)))
+        if version >= 1 { response.errorCode = error.rawValue }
+        return response
+    }
+
+    package func handle(_ request: ElectLeadersRequest, _ reply: Reply<ElectLeadersResponse>) {
+        guard request.electionType == 0 || request.electionType == 1 else {
+            var response = Self.response(
+                to: request,
+                .refused(MetadataError(.invalidRequest, "Unknown election type \(request.electionType)")))
+            response.errorCode = ErrorCode.invalidRequest.rawValue
+            return reply.send(response)
+        }
+        let command = MetadataCommand.electLeaders(
+            Self.partitions(in: request), unclean: request.electionType == 1)
+        controller.submit(command, deadline: reply.context.deadline(afterMs: request.timeoutMs)) {
+            [unowned self] outcome in
+            var outcome = outcome
+            // The Java client retries no error of this API. It relies on the broker to wait for a controller.
+            if let error = outcome.error, error.code == .notController {
+                let retryEnd = reply.context.deadline(afterMs: min(request.timeoutMs, Self.retryMaxMs))
+                if loop.now < retryEnd, !loop.isStopped { return handle(request, reply) }
+                outcome = .refused(MetadataError(.requestTimedOut, error.message))
+            }
+            var response = Self.response(to: request, outcome)
+            if request.topicPartitions == nil, reply.version >= 1 {
+                response.errorCode = outcome.error?.code.rawValue ?? 0
+            }
+            reply.send(response)
+        }
+    }
+
+    /// Nil: all partitions.
+    private static func partitions(in request: ElectLeadersRequest) -> [PartitionName]? {
+        request.topicPartitions?.flatMap { topic in
+            topic.partitions.map { PartitionName(topic: topic.topic, partition: $0) }
+        }
+    }
+
+    private static func response(to request: ElectLeadersRequest, _ outcome: CommandOutcome)
+        -> ElectLeadersResponse
+    {
+        var response = ElectLeadersResponse()
+        response.replicaElectionResults = outcome.resultsByTopic(for: partitions(in: request) ?? []).map {
+            name, results in
+            var topic = ElectLeadersResponse.ReplicaElectionResult()
+            topic.topic = name
+            topic.partitionResult = results.map { result in
+                var partition = ElectLeadersResponse.PartitionResult()
+                partition.partitionId = result.partition
+                (partition.errorCode, partition.errorMessage) = (
+                    result.error?.code.rawValue ?? 0, result.error?.message
+                )
+                return partition
+            }
+            return topic
+        }
+        return response
+    }
+}

@@ -1,0 +1,91 @@
+package import Loops
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// IncrementalAlterConfigs (44): changes only the named values. Source: KIP-339.
+package final class IncrementalAlterConfigsHandler: APIHandler {
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        self.loop = loop
+        self.controller = controller
+    }
+
+    package static func accesses(of request: IncrementalAlterConfigsRequest, version: Int16) -> [Access] {
+        request.resources.map {
+            Access(.alterConfigs, configResource: $0.resourceType, name: $0.resourceName)
+        }
+    }
+
+    package static func route(_ request: IncrementalAlterConfigsRequest, with router: Router) -> Route<
+        IncrementalAlterConfigsRequest
+    > {
+        let owners = request.resources.map {
+            router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
+        }
+        let parts = Destination.positions(in: owners).map { destination, positions in
+            var part = request
+            part.resources = positions.map { request.resources[$0] }
+            return (destination, part)
+        }
+        return Route(parts: parts, .toBroker) { $0.responses += $1.responses }
+    }
+
+    package static func errorResponse(
+        to request: IncrementalAlterConfigsRequest, _ error: ErrorCode, version: Int16
+    ) -> IncrementalAlterConfigsResponse {
+        response(
+            request.resources.map {
+                (.init(type: $0.resourceType, name: $0.resourceName), MetadataError(error))
+            })
+    }
+
+    package func handle(
+        _ request: IncrementalAlterConfigsRequest, _ reply: Reply<IncrementalAlterConfigsResponse>
+    ) {
+        let changes = ConfigChanges(loop: loop, controller: controller)
+        var alterations: [ConfigAlteration] = []
+        for resource in request.resources {
+            let key = ConfigChanges.Key(type: resource.resourceType, name: resource.resourceName)
+            if let unknown = resource.configs.first(where: {
+                ConfigAlteration.Operation(rawValue: $0.configOperation) == nil
+            }) {
+                changes.reject(key, .invalidRequest, "Unknown operation type \(unknown.configOperation)")
+                continue
+            }
+            if key.isLogger {
+                changes.rejectLogLevels(key, resource.configs.map { ($0.name, $0.value) })
+                continue
+            }
+            let operations = resource.configs.map {
+                ($0.name, ConfigAlteration.Operation(rawValue: $0.configOperation)!, $0.value)
+            }
+            let set = operations.filter { $0.1 != .delete }.map(\.0)
+            guard let target = changes.accept(key, values: resource.configs.map(\.value), setting: set) else {
+                continue
+            }
+            alterations.append(ConfigAlteration(resource: target, changes: operations))
+        }
+        changes.submit(
+            .incrementalAlterConfigs(alterations, validateOnly: request.validateOnly),
+            isValidation: request.validateOnly
+        ) {
+            reply.send(Self.response($0))
+        }
+    }
+
+    private static func response(_ results: [ConfigChanges.Result]) -> IncrementalAlterConfigsResponse {
+        var response = IncrementalAlterConfigsResponse()
+        response.responses = results.map { key, error in
+            var result = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
+            (result.resourceType, result.resourceName) = (key.type, key.name.text)
+            (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
+            return result
+        }
+        return response
+    }
+}

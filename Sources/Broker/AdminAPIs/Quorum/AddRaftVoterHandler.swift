@@ -1,0 +1,41 @@
+import Consensus
+package import Loops
+package import Messages
+package import Quorum
+package import Requests
+package import Vocabulary
+
+/// AddRaftVoter (80). Source: KIP-853.
+package final class AddRaftVoterHandler: AnyBrokerHandler {
+    private let quorum: QuorumMember
+
+    package init(quorum: QuorumMember) { self.quorum = quorum }
+
+    package static func accesses(of request: AddRaftVoterRequest, version: Int16) -> [Access] {
+        [Access(.alter, .cluster)]
+    }
+
+    package static func errorResponse(to request: AddRaftVoterRequest, _ error: ErrorCode, version: Int16)
+        -> AddRaftVoterResponse
+    {
+        var response = AddRaftVoterResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: AddRaftVoterRequest, _ reply: Reply<AddRaftVoterResponse>) {
+        func respond(_ result: QuorumReply) {
+            var response = AddRaftVoterResponse()
+            if case .refused(let code, let message) = result {
+                (response.errorCode, response.errorMessage) = (code.rawValue, message)
+            }
+            reply.send(response)
+        }
+        if let rejection = quorum.rejection(ofClusterID: request.clusterId) { return respond(rejection) }
+        guard let listener = request.listeners.first, request.voterId >= 0 else {
+            return respond(.refused(.invalidRequest, "A voter needs an id and a listener."))
+        }
+        let key = ReplicaKey(id: BrokerID(request.voterId), directory: request.voterDirectoryId)
+        quorum.ask(.addVoter(Voter(key: key, host: listener.host, port: listener.port)), completion: respond)
+    }
+}

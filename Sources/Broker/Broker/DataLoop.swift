@@ -1,0 +1,134 @@
+import CoordinatorRuntime
+import GroupAPIs
+package import Loops
+package import Partitions
+import Replication
+import Requests
+import TransactionAPIs
+package import Vocabulary
+
+/// One of a broker's data loops: serves connections, replicates partitions and runs coordinator shards. It only
+/// passes events to `DataServices`.
+///
+/// Confined to one thread, which the host owns. It reads no clock and never waits for an fsync. After each call,
+/// the host drains `takeOutbound` and `takeDirty`.
+package final class DataLoop {
+    let loop: LoopEnvironment
+    let services: DataServices
+
+    package init(id: LoopID, broker: Broker, now: Moment, seed: UInt64) {
+        loop = LoopEnvironment(id: id, broker: broker, now: now, seed: seed)
+        services = DataServices(loop: loop, seed: seed &+ 1)
+        services.fetcher.leadersChanged(broker.earlyCopies.take(for: id))
+    }
+
+    // MARK: - Connections
+
+    package func open(listener: String, peer: String, now: Moment) -> BrokerConnection {
+        loop.begin(at: now)
+        return services.connections.open(listener: listener, address: peer)
+    }
+
+    package func dialed(_ token: UInt64, peer: String, now: Moment) -> BrokerConnection? {
+        loop.begin(at: now)
+        defer { finishCall() }
+        return services.peers.dialed(token, address: peer)
+    }
+
+    package func dialFailed(_ token: UInt64, _ failure: DialFailure, now: Moment) {
+        loop.begin(at: now)
+        services.peers.dialFailed(token, reason: failure.reason)
+        finishCall()
+    }
+
+    /// The host asks before it buffers any of the frame.
+    package func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
+        if connection.client.isOutbound { return services.peers.isAcceptable(frameLength: frameLength) }
+        return RequestReader.isAcceptable(
+            frameLength: frameLength, max: loop.broker.config.socketRequestMaxBytes)
+    }
+
+    /// `bytes` may be changed in place, and is not kept.
+    /// - Returns: the bytes of complete frames that were consumed. The host passes the rest again later.
+    package func received(_ connection: BrokerConnection, _ bytes: UnsafeMutableRawBufferPointer, now: Moment)
+        -> Int
+    {
+        loop.begin(at: now)
+        defer { finishCall() }
+        if connection.client.isOutbound {
+            return services.peers.read(UnsafeRawBufferPointer(bytes), from: connection)
+        }
+        return services.reader.read(bytes, from: connection)
+    }
+
+    /// The connection's waiting requests are dropped. Its appended records stay.
+    package func closed(_ connection: BrokerConnection) {
+        if connection.isClosed { return }
+        connection.isClosed = true
+        if !connection.client.isOutbound { services.connections.closed(connection) }
+        services.peers.closed(connection)
+        finishCall()
+    }
+
+    // MARK: - Messages and time
+
+    package func deliver(_ message: DataMessage, now: Moment) {
+        loop.begin(at: now)
+        let writer = services.writer
+        switch message {
+        case .request(let request): services.dispatcher.execute(request)
+        case .response(let response, let context): services.dispatcher.deliver(response, for: context)
+        case .worked(let work): loop.work.finished(work)
+        case .callback(let run): run()
+        case .shareOut: services.reader.resumeDeferred()
+        case .synced(let outcomes): for outcome in outcomes { writer.synced(outcome) }
+        case .journalWritten(let disk, let write): writer.journalWritten(disk, upTo: write)
+        case .advanced(let partitions):
+            for partition in partitions { writer.wake(loop.id.bit, for: partition) }
+        case .grew(let partitions):
+            for partition in partitions { writer.wakeFollowers(loop.id.bit, of: partition) }
+        case .follow(let partitions): services.fetcher.leadersChanged(partitions)
+        case .fetchBatch(let partition, let offset, let broker, let callback):
+            BatchFetcher(loop: loop, peers: services.peers).fetch(
+                partition, at: offset, from: broker, callback)
+        case .producerIDs(let ids): services.transactions.producerIDsAllocated(ids)
+        case .coordinatorsMoved:
+            services.groups.runtime.leadershipChanged()
+            services.transactions.runtime.leadershipChanged()
+        }
+        finishCall()
+    }
+
+    /// Runs what is due.
+    /// - Returns: when to call again at the latest, or nil if nothing waits for a time.
+    package func advance(to now: Moment) -> Instant? {
+        loop.begin(at: now)
+        services.reader.beginTurn()
+        loop.timers.fire(at: now.instant)
+        services.peers.advance()
+        services.groups.runtime.advance()
+        services.transactions.runtime.advance()
+        finishCall()
+        var wake = Instant.earliest(loop.timers.nextWake, services.peers.nextWake)
+        wake = Instant.earliest(wake, services.groups.runtime.nextWake)
+        wake = Instant.earliest(wake, services.transactions.runtime.nextWake)
+        return Instant.earliest(wake, loop.publishCounters())
+    }
+
+    /// The connections that have bytes to send, must be closed, or may be read again.
+    package func takeDirty() -> [BrokerConnection] { loop.turn.takeDirty() }
+
+    package func takeOutbound() -> [LoopEffect] {
+        services.writer.writeJournals()
+        return loop.turn.takeEffects()
+    }
+
+    /// Runs what the call has deferred. Each step can cause the others.
+    private func finishCall() {
+        repeat {
+            services.writer.runLocalWakeUps()
+            services.peers.flush()
+        } while services.fetcher.sendRequests() || services.writer.hasLocalWakeUps
+        services.writer.postWakeUps()
+    }
+}

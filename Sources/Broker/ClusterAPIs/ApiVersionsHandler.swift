@@ -1,0 +1,111 @@
+package import Loops
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+package import Vocabulary
+
+/// ApiVersions (18): the first request of most clients, in which they also identify themselves (KIP-511).
+package final class ApiVersionsHandler: AnyBrokerHandler {
+    private let loop: LoopEnvironment
+    private let connections: ClientConnections
+    private let apis: [ServedAPI]
+
+    package init(loop: LoopEnvironment, connections: ClientConnections, apis: [ServedAPI]) {
+        self.loop = loop
+        self.connections = connections
+        self.apis = apis
+    }
+
+    @_optimize(none)
+    package static func accesses(of request: ApiVersionsRequest, version: Int16) -> [Access] { [] }
+
+    @_optimize(none)
+    package static func errorResponse(to request: ApiVersionsRequest, _ error: ErrorCode, version: Int16)
+        -> ApiVersionsResponse
+    {
+        var response = ApiVersionsResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: ApiVersionsRequest, _ reply: Reply<ApiVersionsResponse>) {
+        if reply.version >= 3,
+            !(Self.isValid(request.clientSoftwareName) && Self.isValid(request.clientSoftwareVersion))
+        {
+            return reply.fail(.invalidRequest)
+        }
+        if isMisrouted(request, reply.context.origin) { return reply.fail(.rebootstrapRequired) }
+        var response = ApiVersionsResponse()
+        response.apiKeys = apis.map(ApiVersionsResponse.ApiVersion.init)
+        if reply.version >= 3 {
+            guard let origin = identify(request, reply.context.origin) else {
+                return reply.fail(.clusterAuthorizationFailed)
+            }
+            connections[origin.connection]?.client.origin = origin
+            addFeatures(to: &response, version: reply.version)
+        }
+        reply.send(response)
+    }
+
+    /// - Returns: nil if the sender claims to forward for a client, and may not.
+    private func identify(_ request: ApiVersionsRequest, _ current: RequestOrigin) -> RequestOrigin? {
+        let isPeer = request.clientSoftwareName == PeerConnections.softwareName
+        var (principal, address) = (current.principal, current.address)
+        if isPeer, !request.forwardedPrincipal.isEmpty {
+            guard
+                loop.broker.config.authorizer?.allows(Access(.clusterAction, .cluster), for: current) ?? true
+            else { return nil }
+            // The address is stored with each group member.
+            (principal, address) = (
+                Principal(request.forwardedPrincipal),
+                String(request.forwardedAddress.unicodeScalars.prefix(64))
+            )
+        }
+        return RequestOrigin(
+            kind: isPeer ? .peer : .client, principal: principal, listener: current.listener,
+            address: address,
+            connection: current.connection,
+            intendedBroker: request.nodeId >= 0 ? BrokerID(request.nodeId) : nil)
+    }
+
+    /// The client wants another cluster or broker, whose address this broker now has (KIP-1242). A broker that
+    /// forwards is never the wrong one.
+    private func isMisrouted(_ request: ApiVersionsRequest, _ origin: RequestOrigin) -> Bool {
+        if let clusterID = request.clusterId, clusterID != loop.broker.clusterID { return true }
+        return request.nodeId >= 0 && request.nodeId != loop.nodeID.value
+            && !loop.routes.forwards(origin.listener)
+    }
+
+    @_optimize(none)
+    private func addFeatures(to response: inout ApiVersionsResponse, version: Int16) {
+        // Version 3 cannot express a range that starts at 0 (KAFKA-17492).
+        response.supportedFeatures = FeatureRange.served.filter { version >= 4 || $0.min > 0 }.map { range in
+            var feature = ApiVersionsResponse.SupportedFeatureKey()
+            (feature.name, feature.minVersion, feature.maxVersion) = (range.name, range.min, range.max)
+            return feature
+        }
+        response.finalizedFeaturesEpoch = loop.topology.image.lastOffset.value
+        response.finalizedFeatures = loop.topology.image.finalizedFeatures.map { name, level in
+            var feature = ApiVersionsResponse.FinalizedFeatureKey()
+            (feature.name, feature.minVersionLevel, feature.maxVersionLevel) = (name, level, level)
+            return feature
+        }
+    }
+
+    /// Letters, digits, dots and dashes, with a letter or digit at both ends.
+    private static func isValid(_ name: String) -> Bool {
+        func isAlphanumeric(_ byte: UInt8) -> Bool {
+            switch Unicode.Scalar(byte) {
+            case "a"..."z", "A"..."Z", "0"..."9": true
+            default: false
+            }
+        }
+        guard let first = name.utf8.first, let last = name.utf8.last, isAlphanumeric(first),
+            isAlphanumeric(last)
+        else { return false }
+        return name.utf8.allSatisfy {
+            isAlphanumeric($0) || $0 == UInt8(ascii: ".") || $0 == UInt8(ascii: "-")
+        }
+    }
+}

@@ -1,0 +1,162 @@
+import HashTreeCollections
+import Loops
+import Messages
+import Metadata
+import Requests
+import Vocabulary
+
+/// A resource of a request, once, with all the keys that are asked of it: a client that names the broker a thousand times gets
+/// one description.
+struct DescribedResource {
+    let type: Int8
+    let name: String
+    /// Nil: all.
+    private(set) var keys: Set<String>?
+
+    static func all(in request: DescribeConfigsRequest) -> [DescribedResource] {
+        struct Key: Hashable {
+            let type: Int8
+            let name: ExactText
+        }
+        var places = [Key: Int]()
+        var resources: [DescribedResource] = []
+        for asked in request.resources {
+            let keys = asked.configurationKeys.flatMap { $0.isEmpty ? nil : $0 }
+            let key = Key(type: asked.resourceType, name: asked.resourceName.exact)
+            if let place = places[key] {
+                if let keys { resources[place].keys?.formUnion(keys) } else { resources[place].keys = nil }
+            } else {
+                places[key] = resources.count
+                resources.append(.init(type: key.type, name: key.name.text, keys: keys.map(Set.init)))
+            }
+        }
+        return resources
+    }
+}
+
+/// Makes the descriptions that one request asks for.
+final class ConfigDescription {
+    typealias Described = DescribeConfigsResponse.DescribeConfigsResourceResult
+
+    private let view: ClusterView
+    private let configs: EffectiveConfigs
+    private let request: DescribeConfigsRequest
+    private var common = [ConfigResource.Kind: [Described]]()
+    private lazy var topics = TopicConfigAnswers(configs) { [request] in Self.described($0, $0.value, request) }
+
+    init(_ view: ClusterView, _ request: DescribeConfigsRequest) {
+        self.view = view
+        configs = view.configs
+        self.request = request
+    }
+
+    func describe(_ resource: DescribedResource) -> DescribeConfigsResponse.DescribeConfigsResult {
+        var result = DescribeConfigsResponse.DescribeConfigsResult()
+        result.resourceType = resource.type
+        result.resourceName = resource.name
+        result.errorMessage = nil
+        do throws(MetadataError) {
+            let all = try describe(resource.type, resource.name)
+            result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? all
+        } catch {
+            result.errorCode = error.code.rawValue
+            result.errorMessage = error.message.isEmpty ? nil : error.message
+        }
+        return result
+    }
+
+    private func describe(_ type: Int8, _ name: String) throws(MetadataError) -> [Described] {
+        switch ConfigResource.Kind(rawValue: type) {
+        case .topic:
+            if let problem = TopicName.problem(name) { throw MetadataError(.invalidTopicException, problem) }
+            guard view.image.topicIDs[name] != nil else {
+                throw MetadataError(.unknownTopicOrPartition, "")  // Kafka has no words for it.
+            }
+            return topics(view.image.config(.topic(name)))
+        case .broker:
+            if name.isEmpty { return configs.dynamicDefaults().map(ofBroker) }
+            try checkBroker(name, orEmpty: true)
+            return configs.allOfBroker().map(ofBroker)
+        case .brokerLogger:
+            guard !name.isEmpty else { throw MetadataError(.invalidRequest, "Broker id must not be empty") }
+            try checkBroker(name, orEmpty: false)
+            return [rootLogger]
+        case .clientMetrics:
+            guard !name.isEmpty else {
+                throw MetadataError(.invalidRequest, "Client metrics subscription name must not be empty")
+            }
+            return own(.clientMetrics, name) { $0.clientMetrics(name) }
+        case .group:
+            guard !name.isEmpty else { throw MetadataError(.invalidRequest, "Group name must not be empty") }
+            return own(.group, name) { $0.group(name) }
+        case nil: throw MetadataError(.invalidRequest, Self.malformed)
+        }
+    }
+
+    /// Any name has a configuration, and most have nothing of their own: those are described once.
+    private func own(_ kind: ConfigResource.Kind, _ name: String, _ resolved: (EffectiveConfigs) -> [ResolvedConfig]) -> [Described] {
+        let isCommon = view.image.config(ConfigResource(kind, name)).isEmpty
+        if isCommon, let known = common[kind] { return known }
+        let found = resolved(configs).map { Self.described($0, $0.value, request) }
+        if isCommon { common[kind] = found }
+        return found
+    }
+
+    /// What Kafka says of every request that it cannot make sense of.
+    private static let malformed =
+        "This most likely occurs because of a request being malformed by the client library or the message was sent to an "
+        + "incompatible broker. See the broker logs for more details."
+
+    private func checkBroker(_ name: String, orEmpty: Bool) throws(MetadataError) {
+        let id = view.config.nodeID
+        guard let asked = Int32(name) else {
+            throw MetadataError(.invalidRequest, "Broker id must be an integer, but it is: \(name)")
+        }
+        guard asked == id.value else {
+            let expected = orEmpty ? "\(id) or empty string," : "\(id)"
+            throw MetadataError(
+                .invalidRequest, "Unexpected broker id, expected \(expected) but received \(name)")
+        }
+    }
+
+    /// There is one level for all of the broker's log; it is set where the broker is started.
+    private var rootLogger: Described {
+        var root = Described()
+        root.name = "root"
+        root.value = (view.config.properties["log.level"] ?? "info").uppercased()
+        root.readOnly = true
+        root.configSource = 6  // DYNAMIC_BROKER_LOGGER_CONFIG
+        root.configType = ConfigType.string.rawValue
+        return root
+    }
+
+    /// A broker's configuration has the value that it has under its own name: `log.retention.ms` has none while
+    /// `log.retention.hours` says how long.
+    private func ofBroker(_ config: ResolvedConfig) -> Described {
+        var described = Self.described(config, config.synonyms.first?.value, request)
+        described.readOnly = config.isReadOnly
+        return described
+    }
+
+    private static func described(
+        _ config: ResolvedConfig, _ value: String?, _ request: DescribeConfigsRequest
+    ) -> Described {
+        var described = Described()
+        described.name = config.name
+        described.value = config.isSensitive ? nil : value
+        described.configSource = config.source.rawValue
+        described.isSensitive = config.isSensitive
+        described.configType = config.type.rawValue
+        described.documentation = request.includeDocumentation ? config.documentation : nil
+        if request.includeSynonyms {
+            described.synonyms = config.synonyms.map { candidate in
+                var synonym = DescribeConfigsResponse.DescribeConfigsSynonym()
+                synonym.name = candidate.name
+                synonym.value = config.isSensitive ? nil : candidate.value
+                synonym.source = candidate.source.rawValue
+                return synonym
+            }
+        }
+        return described
+    }
+}

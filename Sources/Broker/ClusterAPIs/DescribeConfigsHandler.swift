@@ -1,0 +1,54 @@
+package import Loops
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// DescribeConfigs (32): the effective values, their sources and their documentation. Source: KIP-133, KIP-226,
+/// KIP-524, KIP-569.
+package final class DescribeConfigsHandler: APIHandler {
+    private let loop: LoopEnvironment
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    @_optimize(none)
+    package static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] {
+        request.resources.map {
+            Access(.describeConfigs, configResource: $0.resourceType, name: $0.resourceName)
+        }
+    }
+
+    package static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
+        DescribeConfigsRequest
+    > {
+        let owners = request.resources.map {
+            router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
+        }
+        let parts = Destination.positions(in: owners).map { destination, positions in
+            var part = request
+            part.resources = positions.map { request.resources[$0] }
+            return (destination, part)
+        }
+        return Route(parts: parts, .toBroker) { $0.results += $1.results }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: DescribeConfigsRequest, _ error: ErrorCode, version: Int16)
+        -> DescribeConfigsResponse
+    {
+        var response = DescribeConfigsResponse()
+        response.results = request.resources.map { resource in
+            var result = DescribeConfigsResponse.DescribeConfigsResult()
+            (result.resourceType, result.resourceName) = (resource.resourceType, resource.resourceName)
+            (result.errorCode, result.errorMessage) = (error.rawValue, nil)
+            return result
+        }
+        return response
+    }
+
+    package func handle(_ request: DescribeConfigsRequest, _ reply: Reply<DescribeConfigsResponse>) {
+        let description = ConfigDescription(loop.view(for: reply.context), request)
+        var response = DescribeConfigsResponse()
+        response.results = DescribedResource.all(in: request).map { description.describe($0) }
+        reply.send(response)
+    }
+}

@@ -1,0 +1,114 @@
+package import Loops
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+package import Vocabulary
+
+/// DescribeTopicPartitions (75): topics in pages, with their eligible leader replicas. Source: KIP-966.
+package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
+    private typealias TopicResult = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic
+
+    /// Cached, so that a page does not sort all topics.
+    private var sortedNames: (topologyVersion: UInt64?, names: [String]) = (nil, [])
+
+    private let loop: LoopEnvironment
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    @_optimize(none)
+    package static func accesses(of request: DescribeTopicPartitionsRequest, version: Int16) -> [Access] {
+        request.topics.isEmpty
+            ? [Access(.describe, .cluster)] : request.topics.map { Access(.describe, topic: $0.name) }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: DescribeTopicPartitionsRequest, _ error: ErrorCode, version: Int16
+    ) -> DescribeTopicPartitionsResponse {
+        // The response has no top-level error.
+        var response = DescribeTopicPartitionsResponse()
+        response.topics = request.topics.map { failure(of: $0.name, error) }
+        return response
+    }
+
+    package func handle(
+        _ request: DescribeTopicPartitionsRequest, _ reply: Reply<DescribeTopicPartitionsResponse>
+    ) {
+        let view = loop.view(for: reply.context)
+        var names =
+            (request.topics.isEmpty ? allNames : Set(request.topics.map(\.name.exact)).sorted().map(\.text))[
+                ...]
+        var first: Int32 = 0
+        if let cursor = request.cursor {
+            if cursor.partitionIndex < 0 { return reply.fail(.invalidRequest) }
+            var (low, high) = (0, names.count)
+            while low < high {
+                let middle = (low + high) / 2
+                if names[middle].exact < cursor.topicName.exact { low = middle + 1 } else { high = middle }
+            }
+            names = names[low...]
+            if names.first?.exact == cursor.topicName.exact { first = cursor.partitionIndex }
+        }
+        var response = DescribeTopicPartitionsResponse()
+        var budget = max(1, min(Int(request.responsePartitionLimit), view.config.requestPartitionsMax))
+        for name in names {
+            guard let topic = view.image.topic(named: name) else {
+                response.topics.append(
+                    Self.failure(
+                        of: name,
+                        TopicName.problem(name) == nil ? .unknownTopicOrPartition : .invalidTopicException))
+                continue
+            }
+            let start = min(first, topic.partitionCount)
+            let end = min(topic.partitionCount, start + Int32(clamping: budget))
+            first = 0
+            if budget > 0 { response.topics.append(Self.describe(topic, start..<end, in: view)) }
+            budget -= Int(end - start)
+            if end < topic.partitionCount {
+                var next = DescribeTopicPartitionsResponse.Cursor()
+                (next.topicName, next.partitionIndex) = (name, end)
+                response.nextCursor = next
+                break
+            }
+        }
+        reply.send(response)
+    }
+
+    private var allNames: [String] {
+        if sortedNames.topologyVersion != loop.topology.version {
+            sortedNames = (loop.topology.version, loop.topology.image.topicsByName.map(\.name))
+        }
+        return sortedNames.names
+    }
+
+    private static func describe(_ state: TopicState, _ indexes: Range<Int32>, in view: ClusterView)
+        -> TopicResult
+    {
+        var topic = TopicResult()
+        (topic.name, topic.topicId, topic.isInternal) = (state.name, state.id, state.isInternal)
+        topic.topicAuthorizedOperations = AuthorizedOperations.topic
+        topic.partitions = indexes.map { index in
+            guard let partition = view.image.partition(state.id, index) else {
+                invariantFailed("\(state.name)-\(index) of \(state.partitionCount) is missing")
+            }
+            let (error, leader) = view.leader(of: partition)
+            var result = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition()
+            (result.partitionIndex, result.errorCode) = (index, error.rawValue)
+            (result.leaderId, result.leaderEpoch) = (leader.value, partition.leaderEpoch.value)
+            result.replicaNodes = partition.replicas.map(\.value)
+            result.isrNodes = partition.isr.map(\.value)
+            result.eligibleLeaderReplicas = partition.eligibleLeaders.map(\.value)
+            result.lastKnownElr = partition.lastKnownLeader == .none ? [] : [partition.lastKnownLeader.value]
+            result.offlineReplicas = view.offlineReplicas(of: partition)
+            return result
+        }
+        return topic
+    }
+
+    private static func failure(of name: String, _ error: ErrorCode) -> TopicResult {
+        var topic = TopicResult()
+        (topic.name, topic.errorCode, topic.isInternal) = (name, error.rawValue, TopicName.isInternal(name))
+        return topic
+    }
+}

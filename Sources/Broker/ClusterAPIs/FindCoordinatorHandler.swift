@@ -1,0 +1,82 @@
+import HashTreeCollections
+package import Loops
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+package import Vocabulary
+
+/// FindCoordinator (10). The first request creates the coordinator's topic. Source: KIP-699.
+package final class FindCoordinatorHandler: AnyBrokerHandler {
+    private let loop: LoopEnvironment
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    @_optimize(none)
+    package static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] {
+        (version >= 4 ? request.coordinatorKeys : [request.key]).map {
+            request.keyType == 0 ? Access(.describe, group: $0) : Access(.describe, transactionalID: $0)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: FindCoordinatorRequest, _ error: ErrorCode, version: Int16)
+        -> FindCoordinatorResponse
+    {
+        response(to: request, version: version) { _, result in result.errorCode = error.rawValue }
+    }
+
+    package func handle(_ request: FindCoordinatorRequest, _ reply: Reply<FindCoordinatorResponse>) {
+        guard request.keyType == 0 || request.keyType == 1 else {
+            return reply.send(
+                Self.response(to: request, version: reply.version) { _, result in
+                    result.errorCode = ErrorCode.invalidRequest.rawValue
+                    result.errorMessage = "Unsupported coordinator type \(request.keyType)."
+                })
+        }
+        let kind: CoordinatorKind = request.keyType == 0 ? .group : .transaction
+        if loop.topology.image.topicIDs[kind.topic] != nil { return respond(to: request, kind, reply) }
+        loop.post(
+            .control(
+                .createTopics(
+                    [kind.topic],
+                    LoopCallback(on: loop.id) { [unowned self] _ in respond(to: request, kind, reply) })))
+    }
+
+    private func respond(
+        to request: FindCoordinatorRequest, _ kind: CoordinatorKind, _ reply: Reply<FindCoordinatorResponse>
+    ) {
+        let view = loop.view(for: reply.context)
+        guard let topic = view.image.topic(named: kind.topic) else {
+            return reply.fail(.coordinatorNotAvailable)
+        }
+        let nodes = view.nodes(includingFenced: false)
+        let response = Self.response(to: request, version: reply.version) { key, result in
+            let leader = view.image.partition(
+                topic.id, CoordinatorKind.partition(of: key, count: topic.partitionCount))?.leader
+            guard let node = nodes.first(where: { $0.id == leader }) else {
+                return result.errorCode = ErrorCode.coordinatorNotAvailable.rawValue
+            }
+            (result.nodeId, result.host, result.port) = (node.id.value, node.host, node.port)
+        }
+        reply.send(response)
+    }
+
+    private static func response(
+        to request: FindCoordinatorRequest, version: Int16,
+        find: (String, inout FindCoordinatorResponse.Coordinator) -> Void
+    ) -> FindCoordinatorResponse {
+        var response = FindCoordinatorResponse()
+        response.coordinators = (version >= 4 ? request.coordinatorKeys : [request.key]).map { key in
+            var result = FindCoordinatorResponse.Coordinator()
+            (result.key, result.nodeId, result.port, result.errorMessage) = (key, -1, -1, nil)
+            find(key, &result)
+            return result
+        }
+        if version < 4, let result = response.coordinators.popLast() {
+            (response.errorCode, response.errorMessage) = (result.errorCode, result.errorMessage)
+            (response.nodeId, response.host, response.port) = (result.nodeId, result.host, result.port)
+        }
+        return response
+    }
+}

@@ -1,0 +1,60 @@
+import HashTreeCollections
+package import Loops
+package import Messages
+import Metadata
+import Partitions
+package import Requests
+package import Vocabulary
+
+/// ListConfigResources (74). Source: KIP-1142. Version 0 is the list of client metrics of KIP-714.
+package final class ListConfigResourcesHandler: AnyBrokerHandler {
+    private let loop: LoopEnvironment
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    @_optimize(none)
+    package static func accesses(of request: ListConfigResourcesRequest, version: Int16) -> [Access] {
+        [Access(.describeConfigs, .cluster)]
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: ListConfigResourcesRequest, _ error: ErrorCode, version: Int16
+    ) -> ListConfigResourcesResponse {
+        var response = ListConfigResourcesResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: ListConfigResourcesRequest, _ reply: Reply<ListConfigResourcesResponse>) {
+        var kinds: [ConfigResource.Kind] = [.clientMetrics]
+        if reply.version >= 1 {
+            kinds =
+                request.resourceTypes.isEmpty ? [.topic, .broker, .brokerLogger, .clientMetrics, .group] : []
+            for type in request.resourceTypes {
+                guard let kind = ConfigResource.Kind(rawValue: type) else {
+                    return reply.fail(.unsupportedVersion)
+                }
+                if !kinds.contains(kind) { kinds.append(kind) }
+            }
+        }
+        var response = ListConfigResourcesResponse()
+        for kind in kinds {
+            response.configResources += names(of: kind).map { name in
+                var resource = ListConfigResourcesResponse.ConfigResource()
+                (resource.resourceName, resource.resourceType) = (name, kind.rawValue)
+                return resource
+            }
+        }
+        reply.send(response)
+    }
+
+    private func names(of kind: ConfigResource.Kind) -> [String] {
+        let image = loop.topology.image
+        switch kind {
+        case .topic: return image.topicsByName.map(\.name)
+        case .broker, .brokerLogger: return image.brokersByID.map { String($0.id.value) }
+        case .clientMetrics, .group: return image.configs.keys.filter { $0.kind == kind }.sorted().map(\.name)
+        }
+    }
+}

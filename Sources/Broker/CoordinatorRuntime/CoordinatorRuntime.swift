@@ -1,0 +1,259 @@
+package import Coordinators
+import Loops
+import Metadata
+package import Partitions
+package import Replication
+package import Requests
+package import Vocabulary
+package import Wire
+
+/// Runs one coordinator's state machines on one data loop. Partition `p` of the coordinator's topic belongs to
+/// loop `p` modulo the number of loops.
+///
+/// A machine applies its decisions at once. The runtime appends their records, and holds each response until
+/// the records that it depends on are committed. If they cannot be, the machine is dropped and loaded again.
+package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
+    package typealias Shard = CoordinatorShard<Machine>
+    /// State that a response shows: that of one group or transactional id, or of the whole shard if `key` is nil.
+    package typealias Dependency = (shard: Shard, key: String?)
+
+    /// Each record repeats its key.
+    private static var keyBytesMax: Int { 4096 }
+    private static var commitTimeoutMs: Int32 { 5000 }
+    private static var appendRetryMs: Int64 { 1000 }
+    private static var stalledCheckMs: Int64 { 500 }
+    private static var metricsIntervalMs: Int64 { 10_000 }
+
+    private let kind: CoordinatorKind
+    private let loop: LoopEnvironment
+    private let writer: PartitionWriter
+    private unowned let delegate: any CoordinatorDelegate<Machine>
+    private let loadWaits: LoadWaits
+    private lazy var shards: ShardTable<Machine> = ShardTable(
+        kind, loop: loop, writer: writer, delegate: delegate
+    ) {
+        [unowned self] in activate($0)
+    }
+    private var topologyVersion: UInt64?
+    /// No machine has a deadline before this.
+    private var nextDeadline: Instant?
+    private var nextMetrics: Instant?
+
+    package init(
+        _ kind: CoordinatorKind, loop: LoopEnvironment, writer: PartitionWriter,
+        delegate: any CoordinatorDelegate<Machine>
+    ) {
+        self.kind = kind
+        self.loop = loop
+        self.writer = writer
+        self.delegate = delegate
+        loadWaits = LoadWaits(loop: loop)
+    }
+
+    // MARK: - Finding shards
+
+    /// The shard of a group or transactional id, or the error for the client.
+    package func shard(for key: String, writes: Bool) -> Result<Shard, ErrorCode> {
+        if key.utf8.count > Self.keyBytesMax {
+            return .failure(kind == .group ? .invalidGroupId : .invalidRequest)
+        }
+        guard let topic = loop.topology.topic(named: kind.topic),
+            let partition = topic.partition(
+                CoordinatorKind.partition(of: key, count: Int32(topic.partitions.count))),
+            shards.owns(partition)
+        else { return .failure(.notCoordinator) }
+        if writes, !isWritable(partition, topic) { return .failure(.coordinatorNotAvailable) }
+        return shards.shard(of: partition).map { .success(prepare($0)) }
+            ?? .failure(.coordinatorLoadInProgress)
+    }
+
+    package func shard(of partition: Partition) -> Shard? {
+        shards.owns(partition) ? shards.shard(of: partition).map(prepare) : nil
+    }
+
+    /// Calls `body` with the key's shard, after a short wait if it is loading. Otherwise fails the request.
+    package func withShard<Request: RequestMessage>(
+        for key: String, writes: Bool, _ request: Request, _ reply: Reply<Request.Response>,
+        body: @escaping (Shard) -> Void
+    ) {
+        switch shard(for: key, writes: writes) {
+        case .success(let shard): body(shard)
+        case .failure(let error):
+            let isWaiting =
+                error == .coordinatorLoadInProgress
+                && awaitLoad(of: key, request, reply) { [unowned self] in
+                    withShard(for: key, writes: writes, request, reply, body: body)
+                }
+            if !isWaiting { reply.fail(error) }
+        }
+    }
+
+    /// - Returns: also whether that is all of them, as some may be loading.
+    package func loadedShards() -> (shards: [Shard], isComplete: Bool) {
+        let led = shards.ledPartitions
+        let loaded = led.compactMap(shards.shard(of:))
+        return (loaded, loaded.count == led.count)
+    }
+
+    package func isCurrent(_ shard: Shard) -> Bool { shards.isCurrent(shard) }
+
+    /// Calls `retry` when the key's shard has loaded, or the request has waited long enough.
+    /// - Parameter key: nil to wait for any shard, or for `resumeWaitingRequests`.
+    /// - Returns: false if the request may not wait.
+    package func awaitLoad<Request: RequestMessage>(
+        of key: String?, _ request: Request, _ reply: Reply<Request.Response>, retry: @escaping () -> Void
+    ) -> Bool {
+        let count = Int32(loop.topology.topic(named: kind.topic)?.partitions.count ?? 0)
+        let index = key.map { CoordinatorKind.partition(of: $0, count: count) } ?? LoadWaits.anyShard
+        return loadWaits.add(
+            for: index, reply.context, requestBytes: request.size(version: reply.version), retry: retry)
+    }
+
+    package func resumeWaitingRequests() { loadWaits.resume(LoadWaits.anyShard) }
+
+    var hasWaitingRequests: Bool { !loadWaits.keys.isEmpty }
+
+    /// Gives the machine the current time and metadata.
+    @discardableResult
+    package func prepare(_ shard: Shard) -> Shard {
+        shard.machine.turn(to: loop.turn.now)
+        if shard.machine.image.lastOffset != loop.topology.image.lastOffset {
+            shard.machine.image = loop.topology.image
+        }
+        return shard
+    }
+
+    private func isWritable(_ partition: Partition, _ topic: Topic?) -> Bool {
+        partition.refusalToWrite(inSyncMin: topic?.config.minInSyncReplicas ?? 0) == nil
+            && partition.disk.standing != .full
+    }
+
+    // MARK: - Writing and responding
+
+    /// Appends the machine's new records. Must follow every call that may change the machine.
+    package func flush(_ shard: Shard) {
+        guard isCurrent(shard) else { return }
+        let records = shard.machine.takeRecords()
+        if !records.isEmpty {
+            guard
+                let end = writer.append(
+                    records, to: shard.partition, in: shard.epoch, now: loop.turn.now.timestamp)
+            else {
+                return shards.unload(shard, reloadAfterMs: Self.appendRetryMs)
+            }
+            shard.noteAppend(upTo: end, keys: records.map(\.name))
+        }
+        delegate.didFlush(shard)
+        if let deadline = shard.machine.nextDeadline {
+            nextDeadline = min(nextDeadline ?? deadline, deadline)
+        }
+    }
+
+    /// Sends the response once the state that it shows is committed.
+    package func respond<Response>(
+        _ reply: Reply<Response>, _ response: Response, after dependencies: [Dependency]
+    ) {
+        // The append failed, and the shard was unloaded.
+        guard dependencies.allSatisfy({ isCurrent($0.shard) }) else {
+            return reply.fail(.coordinatorNotAvailable)
+        }
+        if Canary.answersUncommitted.isChosen { return reply.send(response, ifTooLarge: .policyViolation) }
+        afterCommit(of: dependencies, timeoutMs: Self.commitTimeoutMs) { error in
+            if let error { reply.fail(error) } else { reply.send(response, ifTooLarge: .policyViolation) }
+        }
+    }
+
+    /// - Parameter completion: receives the error for the client if the records were not committed.
+    package func afterCommit(
+        of dependencies: [Dependency], timeoutMs: Int32?, completion: @escaping (ErrorCode?) -> Void
+    ) {
+        var pending: [(shard: Shard, end: Offset)] = []
+        for (shard, key) in dependencies {
+            let end = shard.end(of: key)
+            guard end > shard.partition.highWatermark else { continue }
+            if let known = pending.firstIndex(where: { $0.shard === shard }) {
+                pending[known].end = max(pending[known].end, end)
+            } else {
+                pending.append((shard, end))
+            }
+        }
+        if pending.isEmpty { return completion(nil) }
+        let waiter = CommitCallback { [unowned self] failure in
+            if failure?.code == .requestTimedOut { return completion(.coordinatorNotAvailable) }
+            if let failure { shards.unload(pending[failure.tag].shard, reloadAfterMs: 0) }
+            // In another leader epoch, the committed offsets may hold other records.
+            for (shard, _) in pending where !shard.isStillLed { shards.unload(shard, reloadAfterMs: 0) }
+            completion(pending.allSatisfy { isCurrent($0.shard) } ? nil : .notCoordinator)
+        }
+        for (tag, (shard, end)) in pending.enumerated() {
+            writer.awaitCommit(on: shard.partition, upTo: end, waiter, tag: tag)
+        }
+        if let timeoutMs { writer.setTimeout(of: waiter, milliseconds: timeoutMs) }
+    }
+
+    // MARK: - Events
+
+    /// A partition's role changes after the topology does, so the control loop reports it separately.
+    package func leadershipChanged() { topologyVersion = nil }
+
+    package var nextWake: Instant? { Instant.earliest(nextDeadline, nextMetrics) }
+
+    package func advance() {
+        if topologyVersion != loop.topology.version { followTopology() }
+        if let due = nextDeadline, due <= loop.now { fireTimers() }
+        if shards.isEmpty ? nextMetrics != nil : nextMetrics ?? loop.now <= loop.now {
+            nextMetrics = shards.isEmpty ? nil : loop.now.adding(milliseconds: Self.metricsIntervalMs)
+            delegate.publishMetrics(of: shards.loaded.map(\.machine))
+        }
+    }
+
+    private func followTopology() {
+        topologyVersion = loop.topology.version
+        shards.followLeadership()
+        if !shards.isEmpty { delegate.configure(shards.loaded.map(\.machine)) }
+        for index in loadWaits.keys where index != LoadWaits.anyShard && !shards.contains(index) {
+            loadWaits.resume(index)
+        }
+    }
+
+    private func activate(_ shard: Shard) {
+        delegate.configure([shard.machine])
+        prepare(shard).machine.wake()
+        flush(shard)
+        loadWaits.resume(shard.index)
+        resumeWaitingRequests()
+    }
+
+    private func fireTimers() {
+        for shard in shards.loaded {
+            guard let due = shard.machine.nextDeadline, due <= loop.now else { continue }
+            guard shard.isStillLed else {
+                shards.unload(shard, reloadAfterMs: 0)
+                continue
+            }
+            // Clients are rejected while nothing can be written, so their sessions must not expire meanwhile.
+            let wasStalled = shard.isStalled
+            shard.isStalled = !isWritable(shard.partition, loop.topology.topic(id: shard.partition.topicID))
+            if shard.isStalled { continue }
+            prepare(shard)
+            if wasStalled { shard.machine.excuseDelay() }
+            shard.machine.advance()
+            flush(shard)
+        }
+        let recheck = loop.now.adding(milliseconds: Self.stalledCheckMs)
+        nextDeadline = shards.loaded.compactMap { $0.isStalled ? recheck : $0.machine.nextDeadline }.min()
+    }
+}
+
+/// Calls back once: at the first failure, or when everything is committed.
+private final class CommitCallback: CommitWaiter {
+    typealias Failure = (tag: Int, code: ErrorCode)
+
+    var commitWait: CommitWait = CommitWait()
+    private var completion: ((Failure?) -> Void)?
+
+    init(_ completion: @escaping (Failure?) -> Void) { self.completion = completion }
+
+    func commitFailed(tag: Int, _ code: ErrorCode, _ message: String) { completion.take()?((tag, code)) }
+    func commitWaitEnded() { completion.take()?(nil) }
+}

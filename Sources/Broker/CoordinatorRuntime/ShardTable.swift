@@ -1,0 +1,128 @@
+import CommitLog
+import Coordinators
+import Loops
+import Partitions
+import Replication
+import Requests
+import Vocabulary
+
+/// Loads and unloads the shards of one coordinator on one loop, as leadership comes and goes.
+final class ShardTable<Machine: CoordinatorMachine> {
+    typealias Shard = CoordinatorShard<Machine>
+
+    private static var staleRetryMs: Int64 { 10 }
+    private static var failureRetryMs: Int64 { 5000 }
+
+    private let kind: CoordinatorKind
+    private let loop: LoopEnvironment
+    private let writer: PartitionWriter
+    private unowned let delegate: any CoordinatorDelegate<Machine>
+    private let didLoad: (Shard) -> Void
+    /// By partition index, including those that are loading.
+    private var shards: [Int32: Shard] = [:]
+    /// Partitions that are not loaded again before a timer fires.
+    private var backingOff: Set<Int32> = []
+    private var loadErrors: [Int32: RepeatedLine] = [:]
+
+    init(
+        _ kind: CoordinatorKind, loop: LoopEnvironment, writer: PartitionWriter,
+        delegate: any CoordinatorDelegate<Machine>, didLoad: @escaping (Shard) -> Void
+    ) {
+        self.kind = kind
+        self.loop = loop
+        self.writer = writer
+        self.delegate = delegate
+        self.didLoad = didLoad
+    }
+
+    var isEmpty: Bool { shards.isEmpty }
+    var loaded: [Shard] { shards.values.filter(\.isLoaded).sorted { $0.index < $1.index } }
+
+    func contains(_ index: Int32) -> Bool { shards[index] != nil }
+    func isCurrent(_ shard: Shard) -> Bool { shards[shard.index] === shard }
+
+    /// The partitions that this broker leads and this loop owns.
+    var ledPartitions: [Partition] {
+        (loop.topology.topic(named: kind.topic)?.partitions ?? []).compactMap { $0 }.filter(owns)
+    }
+
+    func owns(_ partition: Partition) -> Bool {
+        loop.coordinates(partition: partition.id.partition) && partition.isLed
+    }
+
+    /// The shard of a partition that this loop owns. Nil until it is loaded, which this call starts.
+    func shard(of partition: Partition) -> Shard? {
+        let (index, epoch) = (partition.id.partition, partition.leaderEpoch)
+        if let shard = shards[index] {
+            if shard.partition === partition, shard.epoch == epoch { return shard.isLoaded ? shard : nil }
+            unload(shard)
+        }
+        guard !backingOff.contains(index), let reader = partition.reader else { return nil }
+        let shard = Shard(partition, epoch: epoch, machine: delegate.makeMachine())
+        shards[index] = shard
+        let load = CoordinatorLoad(reader, into: shard.machine)
+        loop.work.run(load) { [unowned self] in finish(load, of: shard) }
+        return nil
+    }
+
+    /// Loads eagerly, so that clients find their coordinator ready and idle transactions time out.
+    func followLeadership() {
+        for index in shards.keys.sorted() {
+            if let shard = shards[index], !shard.isStillLed { unload(shard) }
+        }
+        for partition in ledPartitions { _ = shard(of: partition) }
+    }
+
+    /// Drops the machine, whose uncommitted decisions may not take effect.
+    /// - Parameter reloadAfterMs: nil if the next request or leadership change may load it again.
+    func unload(_ shard: Shard, reloadAfterMs: Int64? = nil) {
+        guard isCurrent(shard) else { return }
+        let index = shard.index
+        shards[index] = nil
+        if let reloadAfterMs {
+            backingOff.insert(index)
+            loop.timers.schedule(at: loop.now.adding(milliseconds: reloadAfterMs)) { [unowned self] in
+                backingOff.remove(index)
+                guard let partition = loop.topology.topic(named: kind.topic)?.partition(index),
+                    owns(partition)
+                else { return }
+                _ = self.shard(of: partition)
+            }
+        }
+        writer.failCommitWaits(
+            on: shard.partition, .notLeaderOrFollower, "the coordinator shard was unloaded")
+        delegate.didUnload(shard)
+    }
+
+    @_optimize(none)
+    private func finish(_ load: CoordinatorLoad, of shard: Shard) {
+        guard isCurrent(shard) else { return }
+        let fields = shard.partition.id.logFields + [("leader.epoch", "\(shard.epoch)")]
+        if load.isStale { return unload(shard, reloadAfterMs: Self.staleRetryMs) }
+        if let problem = load.problem {
+            if let attempts = loadErrors[shard.index, default: RepeatedLine()].occurred(at: loop.now) {
+                loop.turn.log(
+                    .error,
+                    "Failed to load a coordinator partition; its groups or transactions are unavailable.",
+                    fields + [
+                        ("offset", "\(problem.offset)"), ("reason", problem.reason),
+                        ("attempts", "\(attempts)"),
+                        ("remedy", problem.remedy),
+                    ])
+            }
+            if problem.cause == .corrupt { loop.post(.control(.replicaCorrupt(shard.partition))) }
+            return unload(shard, reloadAfterMs: Self.failureRetryMs)
+        }
+        loadErrors[shard.index] = nil
+        // The previous leader's records may not be committed yet.
+        shard.noteAppend(upTo: shard.partition.reader?.endOffset ?? 0, keys: nil)
+        shard.isLoaded = true
+        if load.recordCount > 0 {
+            let message =
+                kind == .group
+                ? "Loaded a group coordinator partition." : "Loaded a transaction coordinator partition."
+            loop.turn.log(.info, message, fields + [("records", "\(load.recordCount)")])
+        }
+        didLoad(shard)
+    }
+}

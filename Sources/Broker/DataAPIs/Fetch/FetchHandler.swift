@@ -1,0 +1,181 @@
+package import Loops
+package import Messages
+package import Partitions
+package import Replication
+package import Requests
+import Vocabulary
+package import Wire
+
+/// Fetch (1), for consumers and followers. A long poll reads only the partitions that have changed.
+package final class FetchHandler: InPlaceHandler, PartitionObserver {
+    package static var versions: ClosedRange<Int16> { ApiKey.fetch.validVersions }
+
+    /// More than any cluster should have.
+    private static let partitionsMax: Int = 250_000
+
+    private let loop: LoopEnvironment
+    private let connections: ClientConnections
+    private let writer: PartitionWriter
+    private let watches: FetchWatches
+    private let sessions: FetchSessions
+    private let reader: PartitionReader
+    private let consumers: ConsumerFetches
+    private let followers: FollowerFetches
+    private let forwarder: FetchForwarder
+    private let responder: FetchResponder
+
+    package init(
+        loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections, writer: PartitionWriter
+    ) {
+        self.loop = loop
+        self.connections = connections
+        self.writer = writer
+        watches = FetchWatches(loop: loop)
+        sessions = FetchSessions(loop: loop, watches: watches)
+        reader = PartitionReader(loop: loop, watches: watches)
+        consumers = ConsumerFetches(loop: loop, reader: reader)
+        followers = FollowerFetches(loop: loop, reader: reader, writer: writer)
+        forwarder = FetchForwarder(loop: loop, peers: peers)
+        responder = FetchResponder(loop: loop, connections: connections)
+        writer.addObserver(self)
+    }
+
+    var consumerWatchCount: Int { watches.consumerCount }
+
+    @_optimize(none)
+    package static func accesses(of request: FetchRequest, version: Int16) -> [Access] {
+        if request.replicaId >= 0 || request.replicaState.replicaId >= 0 {
+            return [Access(.clusterAction, .cluster)]
+        }
+        return request.topics.map { Access(.read, topic: $0.topic, id: $0.topicId) }
+    }
+
+    package func handle(_ request: InPlaceRequest) throws(WireError) {
+        var at = 0
+        let fetch = try FetchRequestFrame(request.body.bytes, &at, version: request.context.version)
+        guard fetch.partitions.count <= Self.partitionsMax else {
+            return connections.reject(
+                request.connection, "Closed a connection whose Fetch request has too many partitions.",
+                [("partitions", "\(fetch.partitions.count)")])
+        }
+        if let error = request.denial { return deny(request, fetch, error) }
+        let follower = fetch.replicaID >= 0 ? BrokerID(fetch.replicaID) : nil
+        let session: FetchSession?
+        do throws(ErrorCode) {
+            session = try sessions.session(
+                for: fetch, usesIDs: request.context.version >= 13, follower: follower)
+        } catch {
+            return responder.fail(request, error)
+        }
+        let wait = FetchWait(
+            request, fetch, session?.set ?? Self.set(of: fetch, follower: follower),
+            sessionID: session?.id ?? 0,
+            maxBytes: loop.broker.config.fetchMaxBytes, handler: self)
+        if let follower { followers.recordProgress(of: follower, wait) }
+        resume(wait)
+    }
+
+    package func flush() {}
+
+    private static func set(of fetch: FetchRequestFrame, follower: BrokerID?) -> FetchSet {
+        let set = FetchSet(follower: follower)
+        for partition in fetch.partitions { _ = set.set(partition) }
+        return set
+    }
+
+    private func deny(_ request: InPlaceRequest, _ fetch: FetchRequestFrame, _ error: ErrorCode) {
+        let set = Self.set(of: fetch, follower: nil)
+        let wait = FetchWait(request, fetch, set, sessionID: 0, maxBytes: 0, handler: self)
+        responder.respond(
+            to: wait,
+            with: set.takeQueue().map { FetchFound.Part(slot: $0, read: Partition.Read(error: error)) })
+    }
+
+    // MARK: - Waiting
+
+    package func partitionAdvanced(_ partition: Partition) {
+        if watches.hasFollowers(of: partition) { writer.wakeFollowers(loop.id.bit, of: partition) }
+        resume(woken: watches.wakeConsumers(of: partition))
+    }
+
+    package func logsGrew(_ partitions: [Partition]) { resume(woken: watches.wakeFollowers(of: partitions)) }
+
+    private func resume(woken waits: [FetchWait]) {
+        for wait in waits {
+            wait.isWoken = false
+            resume(wait)
+        }
+    }
+
+    /// Reads what has changed, and then responds or keeps waiting.
+    func resume(_ wait: FetchWait) {
+        if wait.isComplete || wait.isLookingUp { return }
+        let found = wait.set.follower.map { followers.collect(for: $0, wait) } ?? consumers.collect(wait)
+        if !found.remote.isEmpty { forwarder.forward(found, of: wait) { [unowned self] in resume(wait) } }
+        if !found.lookUps.isEmpty { return lookUp(found, for: wait) }
+        if found.isDue || loop.now >= wait.deadline || wait.set.isEmpty || wait.forwarded.hasResponse
+            || wait.isHurried
+        {
+            guard wait.forwarded.isWaiting else { return respond(to: wait, found) }
+            forwarder.hurry(wait)
+        }
+        if wait.set.wait !== wait {
+            (wait.set.wait, wait.connection.client.delayedRequest) = (wait, wait)
+            loop.timers.cancel(wait.timer)
+            wait.timer = loop.timers.schedule(at: wait.deadline) { [unowned self] in resume(wait) }
+        }
+        if let time = found.recheckAt, wait.recheck == nil {
+            wait.recheck = loop.timers.schedule(at: time) { [unowned self] in
+                wait.recheck = nil
+                resume(wait)
+            }
+        }
+        watches.watch(found, of: wait.set)
+    }
+
+    private func lookUp(_ found: FetchFound, for wait: FetchWait) {
+        wait.set.takeBack(found)
+        (wait.isLookingUp, wait.connection.client.delayedRequest) = (true, wait)
+        let work = FetchWork(found.lookUps)
+        loop.work.run(work, for: wait.connection) { [unowned self] in
+            for result in work.outcomes { wait.lookedUp[result.wanted.slot] = result }
+            wait.isLookingUp = false
+            resume(wait)
+            wait.lookedUp = [:]
+        }
+    }
+
+    private func respond(to wait: FetchWait, _ found: FetchFound) {
+        end(wait)
+        // A session keeps watching its idle partitions between requests.
+        if wait.sessionID != 0 { watches.watch(found, of: wait.set) }
+        var parts = found.parts
+        if wait.forwarded.hasResponse { parts += wait.forwarded.parts(of: wait) }
+        responder.respond(to: wait, with: wait.isIncremental ? parts : complete(parts, of: wait))
+    }
+
+    /// A full response has every partition, in the order of the request.
+    private func complete(_ parts: [FetchFound.Part], of wait: FetchWait) -> [FetchFound.Part] {
+        var positions = [Int?](repeating: nil, count: wait.set.entries.count)
+        for (position, part) in parts.enumerated() { positions[part.slot] = position }
+        return positions.indices.compactMap { slot in
+            guard wait.set.entries[slot] != nil else { return nil }
+            if let position = positions[slot] { return parts[position] }
+            return FetchFound.Part(
+                slot: slot, read: reader.read(slot, of: wait, maxBytes: 0, minOneBatch: false))
+        }
+    }
+
+    func end(_ wait: FetchWait) {
+        wait.isComplete = true
+        loop.timers.cancel(wait.timer.take())
+        loop.timers.cancel(wait.recheck.take())
+        if wait.set.wait === wait { wait.set.wait = nil }
+        if wait.connection.client.delayedRequest === wait { wait.connection.client.delayedRequest = nil }
+        if wait.sessionID == 0 {
+            watches.removeAll(of: wait.set)
+        } else {
+            wait.forwarded.requeue(in: wait.set)
+        }
+    }
+}

@@ -1,0 +1,64 @@
+import Loops
+import Requests
+import Vocabulary
+
+/// Opens, updates and closes one loop's fetch sessions, by the table of ids and epochs in KIP-227.
+final class FetchSessions {
+    private let loop: LoopEnvironment
+    private let watches: FetchWatches
+    private var cache: FetchSessionCache
+
+    init(loop: LoopEnvironment, watches: FetchWatches) {
+        self.loop = loop
+        self.watches = watches
+        cache = FetchSessionCache(
+            slots: loop.broker.config.fetchSessionSlots / max(1, loop.broker.config.dataLoops))
+    }
+
+    /// - Returns: the request's session with its changes applied, or nil if it has none.
+    func session(for request: FetchRequestFrame, usesIDs: Bool, follower: BrokerID?) throws(ErrorCode)
+        -> FetchSession?
+    {
+        guard request.sessionEpoch > 0 else {
+            if request.sessionID != 0 { close(request.sessionID) }
+            guard request.sessionEpoch == 0, !request.partitions.isEmpty else { return nil }
+            return create(for: request, usesIDs: usesIDs, follower: follower)
+        }
+        guard let session = cache.session(request.sessionID), session.set.follower == follower else {
+            throw .fetchSessionIdNotFound
+        }
+        guard request.sessionEpoch == session.nextEpoch else { throw .invalidFetchSessionEpoch }
+        guard session.usesIDs == usesIDs else { throw .fetchSessionTopicIdError }
+        session.nextEpoch = session.nextEpoch == .max ? 1 : session.nextEpoch + 1
+        session.lastUsed = loop.now
+        guard request.partitions.allSatisfy(session.set.accepts) else {
+            close(session.id)
+            throw .fetchSessionIdNotFound
+        }
+        for partition in request.partitions { _ = session.set.set(partition) }
+        for (topic, index) in request.forgotten {
+            if let place = session.set.forget(topic, index) { watches.remove(place, of: session.set) }
+        }
+        guard cache.hasRoom(for: session) else {
+            // The client starts again, and continues without a session.
+            watches.removeAll(of: session.set)
+            throw .fetchSessionIdNotFound
+        }
+        guard session.set.isEmpty else { return session }
+        close(session.id)
+        return nil
+    }
+
+    private func create(for request: FetchRequestFrame, usesIDs: Bool, follower: BrokerID?) -> FetchSession? {
+        if let evicted = cache.evict(now: loop.now) { watches.removeAll(of: evicted.set) }
+        let now = loop.now
+        guard let session = cache.create(usesIDs: usesIDs, follower: follower, now: now, using: &loop.random)
+        else { return nil }
+        for partition in request.partitions { _ = session.set.set(partition) }
+        return cache.hasRoom(for: session) ? session : nil
+    }
+
+    private func close(_ id: Int32) {
+        if let session = cache.remove(id) { watches.removeAll(of: session.set) }
+    }
+}

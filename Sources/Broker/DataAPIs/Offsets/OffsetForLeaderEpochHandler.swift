@@ -1,0 +1,78 @@
+import CommitLog
+package import Loops
+package import Messages
+import Partitions
+package import Requests
+package import Vocabulary
+
+/// OffsetForLeaderEpoch (23): where a leader epoch ends, so that a consumer can detect truncation. Source:
+/// KIP-101, KIP-279, KIP-320.
+package final class OffsetForLeaderEpochHandler: APIHandler {
+    private let loop: LoopEnvironment
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    @_optimize(none)
+    package static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] {
+        request.topics.map { Access(.describe, topic: $0.topic) }
+    }
+
+    @_optimize(none)
+    package static func route(_ request: OffsetForLeaderEpochRequest, with router: Router) -> Route<
+        OffsetForLeaderEpochRequest
+    > {
+        Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toLeader(waitMs: 0))
+        {
+            router.leader(ofTopic: $0.topic, partition: $1.partition)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(
+        to request: OffsetForLeaderEpochRequest, _ error: ErrorCode, version: Int16
+    ) -> OffsetForLeaderEpochResponse {
+        response(to: request) { _, _ throws(ErrorCode) in throw error }
+    }
+
+    @_optimize(none)
+    package func handle(_ request: OffsetForLeaderEpochRequest, _ reply: Reply<OffsetForLeaderEpochResponse>)
+    {
+        let topology = loop.topology
+        let response = Self.response(to: request) { name, wanted throws(ErrorCode) in
+            guard let partition = topology.topic(named: name)?.partition(wanted.partition) else {
+                throw topology.error(forMissing: wanted.partition, ofTopicNamed: name)
+            }
+            do throws(Partition.Failure) {
+                let found = try partition.endOffset(
+                    of: LeaderEpoch(wanted.leaderEpoch), currentEpoch: LeaderEpoch(wanted.currentLeaderEpoch))
+                return (found?.epoch.value ?? -1, found?.offset.value ?? -1)
+            } catch { throw error.code }
+        }
+        reply.send(response)
+    }
+
+    private static func response(
+        to request: OffsetForLeaderEpochRequest,
+        find: (String, OffsetForLeaderEpochRequest.OffsetForLeaderPartition) throws(ErrorCode) -> (
+            epoch: Int32, endOffset: Int64
+        )
+    ) -> OffsetForLeaderEpochResponse {
+        var response = OffsetForLeaderEpochResponse()
+        response.topics = request.topics.map { asked in
+            var topic = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult()
+            topic.topic = asked.topic
+            topic.partitions = asked.partitions.map { wanted in
+                var result = OffsetForLeaderEpochResponse.EpochEndOffset()
+                result.partition = wanted.partition
+                do throws(ErrorCode) {
+                    (result.leaderEpoch, result.endOffset) = try find(asked.topic, wanted)
+                } catch {
+                    result.errorCode = error.rawValue
+                }
+                return result
+            }
+            return topic
+        }
+        return response
+    }
+}

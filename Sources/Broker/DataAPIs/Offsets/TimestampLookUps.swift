@@ -1,0 +1,42 @@
+import CommitLog
+import Loops
+import Messages
+import Vocabulary
+
+/// Completes a ListOffsets response in the work pool. A lookup by timestamp reads and decompresses batches.
+final class TimestampLookUps: Work, @unchecked Sendable {
+    struct Item {
+        /// The position of its result in the response.
+        let topic: Int
+        let partition: Int
+        var lookUp: TimeLookUp
+    }
+
+    private(set) var response: ListOffsetsResponse
+    private var items: [Item]
+    private let version: Int16
+
+    init(_ items: [Item], completing response: ListOffsetsResponse, version: Int16) {
+        self.items = items
+        self.response = response
+        self.version = version
+    }
+
+    func step() -> Bool {
+        let (topic, partition) = (items[items.count - 1].topic, items[items.count - 1].partition)
+        var result = response.topics[topic].partitions[partition]
+        do throws(LogError) {
+            guard case .found(let found) = try items[items.count - 1].lookUp.step() else { return true }
+            if let found {
+                (result.offset, result.timestamp) = (found.offset.value, found.timestamp.milliseconds)
+                if version >= 4 { result.leaderEpoch = found.leaderEpoch.value }
+            }
+        } catch {
+            // A log that was truncated meanwhile has another leader.
+            result.errorCode = (error == .stale ? ErrorCode.notLeaderOrFollower : .kafkaStorageError).rawValue
+        }
+        response.topics[topic].partitions[partition] = result
+        items.removeLast()
+        return !items.isEmpty
+    }
+}

@@ -1,0 +1,169 @@
+import CommitLog
+import Coordinators
+import Loops
+import Messages
+import Partitions
+import Records
+import Replication
+import Requests
+import Vocabulary
+
+/// Appends staged batches, and has their requests wait for the commit. A batch that would open a transaction
+/// in its partition first waits for the coordinator.
+final class ProduceAppender {
+    private let loop: LoopEnvironment
+    private let writer: PartitionWriter
+    private let verifier: TransactionVerifier
+    private let responder: ProduceResponder
+    private let disks: DiskAdmission
+    private var unverified: UnverifiedBatches = UnverifiedBatches()
+
+    init(
+        loop: LoopEnvironment, writer: PartitionWriter, verifier: TransactionVerifier,
+        responder: ProduceResponder
+    ) {
+        self.loop = loop
+        self.writer = writer
+        self.verifier = verifier
+        self.responder = responder
+        disks = DiskAdmission(loop: loop)
+    }
+
+    /// One write per partition.
+    func append(_ staging: inout ProduceStaging) {
+        for index in staging.groups.indices { appendGroup(index, of: &staging) }
+        for pending in staging.pendings[..<staging.end] { finish(pending) }
+        staging.clear()
+        if unverified.hasUnasked { verifyTransactions() }
+    }
+
+    private func appendGroup(_ index: Int, of staging: inout ProduceStaging) {
+        staging.groups[index].cut(to: staging.end)
+        let (partition, places) = (staging.groups[index].partition, staging.groups[index].places)
+        if places.isEmpty { return }
+        // Only now is it known which earlier batches of the burst were rejected.
+        if responder.hasRejectedBatches {
+            for (item, place) in places.enumerated() {
+                staging.groups[index].items[item].isBehindRefused = responder.followsRejectedBatch(
+                    staging.pendings[place.pending], place.result)
+            }
+        }
+        let awaitsCommit = staging.groups[index].awaits
+        let appended = writer.append(&staging.groups[index].items, to: partition, awaitsCommit: awaitsCommit)
+        for (item, place) in zip(staging.groups[index].items, places) {
+            let pending = staging.pendings[place.pending]
+            record(item, appended, on: partition, in: pending, place.result)
+            // The failure closes the connection, so its later requests must have no effect.
+            if appended.failure != nil, pending.acks == 0 {
+                staging.end = min(staging.end, place.pending + 1)
+            }
+        }
+    }
+
+    private func record(
+        _ item: AppendItem, _ appended: Partition.Appended, on partition: Partition,
+        in pending: PendingProduce, _ result: Int
+    ) {
+        if let failure = appended.failure {
+            let code = failure.code == .policyViolation ? disks.errorForFullDisk(of: partition) : failure.code
+            return responder.reject(pending, result, code, failure.message)
+        }
+        switch item.outcome {
+        case .appended(let base, let time):
+            (pending.results[result].baseOffset, pending.results[result].appendTime) = (base, time ?? .none)
+            loop.counters.produceBytes += UInt64(item.bytes.count)
+            loop.counters.produceRecords += UInt64(max(0, item.header.recordCount))
+        case .duplicate(let base, let time):
+            pending.results[result].baseOffset = base
+            if item.header.timestampType == .logAppendTime { pending.results[result].appendTime = time }
+        case .refused(let code, let message):
+            return item.isBehindRefused
+                ? pending.setError(result, code, message) : responder.reject(pending, result, code, message)
+        case .unverified(let lastMarker):
+            pending.beginRemoteWait(byteCount: item.bytes.count)
+            return unverified.add(
+                UnverifiedBatches.Batch(item, pending, result), for: partition, since: lastMarker)
+        case .pending: invariantFailed("\(partition.id): a batch has no append result")
+        }
+        pending.results[result].startOffset = appended.startOffset
+        let end = pending.results[result].baseOffset + Int64(item.header.lastOffsetDelta) + 1
+        if pending.acks == -1, end > appended.highWatermark {
+            writer.awaitCommit(of: appended, on: partition, upTo: end, pending, tag: result)
+        }
+    }
+
+    private func finish(_ pending: PendingProduce) {
+        guard pending.commitWait.isWaiting else { return responder.respondIfComplete(pending) }
+        writer.setTimeout(of: pending, milliseconds: pending.timeoutMs)
+    }
+
+    // MARK: - Transactions
+
+    /// One verification for all partitions that a transaction has just reached.
+    private func verifyTransactions() {
+        struct Key: Hashable {
+            let id: ExactText
+            let producer: CoordinatorRecord.Producer
+            let addsPartitions: Bool
+        }
+        var groups: [[UnverifiedBatches.Run]] = []
+        var positions: [Key: Int] = [:]
+        for run in unverified.takeUnasked() {
+            let key = Key(id: run.transactionalID.exact, producer: run.producer, addsPartitions: run.adds)
+            if let position = positions[key] {
+                groups[position].append(run)
+            } else {
+                positions[key] = groups.count
+                groups.append([run])
+            }
+        }
+        for runs in groups {
+            verifier.verify(Self.transaction(of: runs)) { [unowned self] verdict in
+                for run in runs { verified(run, verdict[run.partition.id]) }
+                if unverified.hasUnasked { verifyTransactions() }
+            }
+        }
+    }
+
+    private static func transaction(of runs: [UnverifiedBatches.Run]) -> TransactionVerifier.Transaction {
+        var transaction = TransactionVerifier.Transaction()
+        (transaction.transactionalId, transaction.verifyOnly) = (runs[0].transactionalID, !runs[0].adds)
+        (transaction.producerId, transaction.producerEpoch) = (runs[0].producer.id, runs[0].producer.epoch)
+        for id in runs.map(\.partition.id).sorted() {
+            if transaction.topics.last?.name != id.topic {
+                transaction.topics.append(AddPartitionsToTxnRequest.AddPartitionsToTxnTopic())
+                transaction.topics[transaction.topics.count - 1].name = id.topic
+            }
+            transaction.topics[transaction.topics.count - 1].partitions.append(id.partition)
+        }
+        return transaction
+    }
+
+    private func verified(_ run: UnverifiedBatches.Run, _ error: ErrorCode) {
+        unverified.end(run)
+        if error == .none {
+            let transaction: AppendItem.Transaction =
+                run.adds ? .added(since: run.since) : .verified(since: run.since)
+            var items = run.batches.map {
+                AppendItem(bytes: $0.bytes, header: $0.header, transaction: transaction)
+            }
+            let appended = writer.append(
+                &items, to: run.partition, awaitsCommit: run.batches.contains { $0.pending.acks == -1 })
+            for (item, batch) in zip(items, run.batches) {
+                record(item, appended, on: run.partition, in: batch.pending, batch.result)
+            }
+        } else {
+            let code = TransactionVerifier.clientError(for: error, retriable: .notEnoughReplicas)
+            let message =
+                "The coordinator could not verify that \(run.partition.id) is part of the transaction: \(error.name)"
+            for batch in run.batches { responder.reject(batch.pending, batch.result, code, message) }
+        }
+        for batch in run.batches { batch.pending.endRemoteWait(byteCount: batch.bytes.count, loop.turn) }
+        // A request may have several batches in the run.
+        var last: PendingProduce?
+        for batch in run.batches where batch.pending !== last {
+            finish(batch.pending)
+            last = batch.pending
+        }
+    }
+}

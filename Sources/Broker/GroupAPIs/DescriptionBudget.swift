@@ -1,0 +1,17 @@
+import Vocabulary
+import Wire
+
+/// Limits the size of a response that describes groups.
+struct DescriptionBudget {
+    /// For the groups beyond the limit. Clients ask for them again.
+    static let error: ErrorCode = .coordinatorNotAvailable
+
+    private var bytesLeft: Int = 32 << 20
+
+    var isSpent: Bool { bytesLeft < 0 }
+
+    mutating func charge<Description: Message>(_ description: Description, version: Int16) -> Description {
+        bytesLeft -= description.size(version: version)
+        return description
+    }
+}

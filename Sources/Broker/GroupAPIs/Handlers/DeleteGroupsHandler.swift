@@ -1,0 +1,64 @@
+import CoordinatorRuntime
+import Groups
+package import Loops
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// DeleteGroups (42). Source: KIP-229.
+package final class DeleteGroupsHandler: APIHandler {
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    @_optimize(none)
+    package static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] {
+        request.groupsNames.map { Access(.delete, group: $0) }
+    }
+
+    @_optimize(none)
+    package static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
+        DeleteGroupsRequest
+    > {
+        var request = request
+        request.groupsNames = request.groupsNames.uniqued { $0 }
+        return Route(request, items: \.groupsNames, results: \.results, .toCoordinator) {
+            router.coordinator(.group, of: $0)
+        }
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: DeleteGroupsRequest, _ error: ErrorCode, version: Int16)
+        -> DeleteGroupsResponse
+    {
+        var response = DeleteGroupsResponse()
+        response.results = request.groupsNames.uniqued { $0 }.map { result(of: $0, error) }
+        return response
+    }
+
+    @_optimize(none)
+    package func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
+        var dependencies: [CoordinatorRuntime<GroupShard>.Dependency] = []
+        var response = DeleteGroupsResponse()
+        response.results = request.groupsNames.uniqued { $0 }.map { group in
+            if group.isEmpty { return Self.result(of: group, .invalidGroupId) }
+            switch groups.runtime.shard(for: group, writes: true) {
+            case .failure(let error): return Self.result(of: group, error)
+            case .success(let shard):
+                let error = shard.machine.delete(group)
+                groups.runtime.flush(shard)
+                dependencies.append((shard, group))
+                return Self.result(of: group, error)
+            }
+        }
+        groups.runtime.respond(reply, response, after: dependencies)
+    }
+
+    private static func result(of group: String, _ error: ErrorCode)
+        -> DeleteGroupsResponse.DeletableGroupResult
+    {
+        var result = DeleteGroupsResponse.DeletableGroupResult()
+        (result.groupId, result.errorCode) = (group, error.rawValue)
+        return result
+    }
+}

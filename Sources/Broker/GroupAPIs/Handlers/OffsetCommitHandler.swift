@@ -1,0 +1,46 @@
+import Groups
+package import Loops
+package import Messages
+package import Requests
+package import Vocabulary
+
+/// OffsetCommit (8). Unlike the other group APIs, it accepts the empty group id.
+package final class OffsetCommitHandler: APIHandler {
+    private let groups: GroupCoordinator
+
+    package init(groups: GroupCoordinator) { self.groups = groups }
+
+    @_optimize(none)
+    package static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
+        [Access(.read, group: request.groupId)]
+            + request.topics.map { Access(.read, topic: $0.name, id: $0.topicId) }
+    }
+
+    package static func route(_ request: OffsetCommitRequest, with router: Router) -> Route<
+        OffsetCommitRequest
+    > {
+        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+    }
+
+    @_optimize(none)
+    package static func errorResponse(to request: OffsetCommitRequest, _ error: ErrorCode, version: Int16)
+        -> OffsetCommitResponse
+    {
+        var response = OffsetCommitResponse()
+        response.topics = request.topics.map { asked in
+            var topic = OffsetCommitResponse.OffsetCommitResponseTopic()
+            (topic.name, topic.topicId) = (asked.name, asked.topicId)
+            topic.partitions = asked.partitions.map { partition in
+                var result = OffsetCommitResponse.OffsetCommitResponsePartition()
+                (result.partitionIndex, result.errorCode) = (partition.partitionIndex, error.rawValue)
+                return result
+            }
+            return topic
+        }
+        return response
+    }
+
+    package func handle(_ request: OffsetCommitRequest, _ reply: Reply<OffsetCommitResponse>) {
+        groups.update(request.groupId, request, reply) { $0.commit(request, version: reply.version) }
+    }
+}

@@ -1,0 +1,32 @@
+package import Loops
+import Messages
+package import Partitions
+package import Requests
+package import Vocabulary
+
+/// Fetches single batches from other replicas for the scrubber, whose loop has no connections.
+package struct BatchFetcher {
+    private let loop: LoopEnvironment
+    private let peers: PeerConnections
+
+    package init(loop: LoopEnvironment, peers: PeerConnections) {
+        self.loop = loop
+        self.peers = peers
+    }
+
+    package func fetch(
+        _ partition: Partition, at offset: Offset, from broker: BrokerID, _ callback: LoopCallback<[UInt8]>
+    ) {
+        var wanted = FetchRequest.FetchPartition()
+        (wanted.partition, wanted.fetchOffset) = (partition.id.partition, offset.value)
+        // A response always has at least one whole batch.
+        wanted.partitionMaxBytes = 1
+        var topic = FetchRequest.FetchTopic()
+        (topic.topic, topic.topicId, topic.partitions) = (partition.id.topic, partition.topicID, [wanted])
+        var request = FetchRequest()
+        (request.maxBytes, request.topics) = (1, [topic])
+        peers.call(request, to: broker, for: .repair) { [turn = loop.turn] response in
+            turn.emit(.post(callback.mail(response?.responses.first?.partitions.first?.records ?? [])))
+        }
+    }
+}

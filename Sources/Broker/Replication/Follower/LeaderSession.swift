@@ -1,0 +1,175 @@
+import Metadata
+import Partitions
+import Vocabulary
+
+/// What one loop copies from one leader, and what that is to be asked next.
+///
+/// A fetch session as consumers have them (KIP-227), but for two things. A partition is named again only when its last records have been
+/// taken, so nothing is sent twice while requests overlap. And a second request may follow while the first one waits for records: to tell
+/// at once what has become durable.
+final class LeaderSession {
+    /// A partition that is copied.
+    struct Copy {
+        let partition: Partition
+        /// The leadership that it follows.
+        let leaderEpoch: LeaderEpoch
+        /// The leader is to be told from where on records are wanted.
+        fileprivate var isOffsetDue = true
+        /// The request that told that last. What was asked for before it means nothing any more.
+        fileprivate var askedBy = 0
+        /// The next request names it.
+        fileprivate var isNamed = false
+        /// The log start offset in the last request that named it.
+        fileprivate var toldStart: Offset = 0
+        /// What the leader sent last makes no sense.
+        fileprivate var isSuspect = false
+        /// Its log is brought in line with the leader's, or it pauses after an error.
+        fileprivate(set) var isHeld = false
+        /// It had all that was committed when the leader answered last.
+        fileprivate(set) var hasCaughtUp = false
+    }
+
+    let leader: BrokerID
+    /// Its copies are behind, and nobody waits for them.
+    let catchesUp: Bool
+    private(set) var copies = [TopicIDPartition: Copy]()
+    private var named: [TopicIDPartition] = []
+    private var forgotten: [TopicIDPartition] = []
+    private var id: Int32 = 0
+    /// 0: the next request begins the session.
+    private var epoch: Int32 = 0
+    private var lastRequest = 0
+    /// Requests before it were of a session that is no more.
+    private var firstRequest = 1
+    private var underWay = 0
+    /// The leader has no room for a session.
+    private var isDenied = false
+    /// Of this broker, as the session knows it.
+    private var replicaEpoch: Int64 = -1
+    /// It stands in the loop's list of sessions that may have something to ask.
+    var isQueued = false
+
+    init(leader: BrokerID, catchesUp: Bool = false) {
+        self.leader = leader
+        self.catchesUp = catchesUp
+    }
+
+    var isIdle: Bool { copies.isEmpty && forgotten.isEmpty }
+
+    // MARK: - What is copied
+
+    func add(_ partition: Partition, leaderEpoch: LeaderEpoch) {
+        copies[partition.key] = Copy(partition: partition, leaderEpoch: leaderEpoch)
+        name(partition.key)
+    }
+
+    func remove(_ key: TopicIDPartition) {
+        if copies.removeValue(forKey: key) != nil, epoch > 0 || underWay > 0 { forgotten.append(key) }
+    }
+
+    private func name(_ key: TopicIDPartition) {
+        guard copies[key]?.isNamed == false else { return }
+        copies[key]!.isNamed = true
+        named.append(key)
+    }
+
+    /// It has more on stable storage.
+    func durableMoved(_ key: TopicIDPartition) { if copies[key]?.isHeld == false { name(key) } }
+
+    /// What the leader sent has been taken, or is to be sent again: more is wanted from the log's end on.
+    func wantsMore(_ key: TopicIDPartition) {
+        guard copies[key] != nil else { return }
+        copies[key]!.isHeld = false
+        copies[key]!.isOffsetDue = true
+        name(key)
+    }
+
+    /// Local retention can move the log start first. The leader must still hear of it, for DeleteRecords and to expand the ISR.
+    func leaderStarts(_ key: TopicIDPartition, at start: Offset) {
+        if let copy = copies[key], !copy.isHeld, copy.toldStart < start { name(key) }
+    }
+
+    func suspect(_ key: TopicIDPartition) { copies[key]?.isSuspect = true }
+
+    func hold(_ key: TopicIDPartition) { copies[key]?.isHeld = true }
+
+    func setCaughtUp(_ key: TopicIDPartition, _ hasCaughtUp: Bool) { copies[key]?.hasCaughtUp = hasCaughtUp }
+
+    // MARK: - Requests
+
+    /// What is to be sent now, and its number; nil when there is nothing, or enough is under way.
+    func nextRequest(by replica: BrokerID, epoch replicaEpoch: Int64, loop: LoopID) -> (call: ReplicaFetchCall, number: Int)? {
+        // The leader counts on this very process: all is told anew.
+        if replicaEpoch != self.replicaEpoch { begin() }
+        self.replicaEpoch = replicaEpoch
+        if isIdle { return nil }
+        if underWay > 0, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
+        if epoch == 0 {
+            forgotten = []
+            for key in copies.keys where !copies[key]!.isHeld { wantsMore(key) }
+            if named.isEmpty { return nil }
+        }
+        lastRequest += 1
+        let keys = named.sorted()
+        named = []
+        let entries = keys.compactMap { entry(of: $0, loop) }
+        if epoch == 0, entries.isEmpty { return nil }
+        var limits = ReplicaFetchCall.Limits()
+        // No other request may follow before the session is there; a leader that gives none is not asked without a pause.
+        if epoch == 0 { limits.waitMs = isDenied ? 20 : 0 }
+        let call = ReplicaFetchCall(
+            replica: replica, replicaEpoch: replicaEpoch, sessionID: id, sessionEpoch: epoch, entries: entries,
+            forgotten: forgotten.filter { copies[$0] == nil }.sorted(), limits: limits)
+        forgotten = []
+        if epoch > 0 { epoch = epoch == .max ? 1 : epoch + 1 }
+        underWay += 1
+        return (call, lastRequest)
+    }
+
+    private func entry(of key: TopicIDPartition, _ loop: LoopID) -> ReplicaFetchCall.Entry? {
+        guard var copy = copies[key] else { return nil }
+        copy.isNamed = false
+        defer { copies[key] = copy }
+        // Its part has changed: the loop will hear of that.
+        guard !copy.isHeld, let place = copy.partition.placeToTell(by: loop), place.leaderEpoch == copy.leaderEpoch else { return nil }
+        defer {
+            if copy.isOffsetDue { copy.askedBy = lastRequest }
+            copy.isOffsetDue = false
+            copy.isSuspect = false
+            copy.toldStart = place.startOffset
+        }
+        return ReplicaFetchCall.Entry(
+            partition: key, leaderEpoch: place.leaderEpoch, fetchOffset: copy.isOffsetDue ? place.end : nil,
+            lastFetchedEpoch: place.lastEpoch, startOffset: place.startOffset, durable: place.durable,
+            isSuspect: copy.isSuspect)
+    }
+
+    // MARK: - Answers
+
+    /// A request was answered.
+    /// - Returns: whether what it says of partitions counts.
+    func answered(_ number: Int, _ error: ErrorCode, sessionID: Int32) -> Bool {
+        guard number >= firstRequest else { return false }
+        underWay -= 1
+        guard error == .none else {
+            begin()
+            return false
+        }
+        isDenied = sessionID == 0
+        if epoch == 0, !isDenied { (id, epoch) = (sessionID, 1) }
+        return true
+    }
+
+    /// The connection is gone, or the leader knows nothing of the session.
+    func begin() {
+        underWay = 0
+        firstRequest = lastRequest + 1
+        epoch = 0
+    }
+
+    /// The copy that an answer speaks of; nil when it is not what was asked for last.
+    func copy(_ key: TopicIDPartition, answeredBy number: Int) -> Copy? {
+        guard let copy = copies[key], !copy.isHeld, !copy.isOffsetDue, copy.askedBy <= number else { return nil }
+        return copy
+    }
+}

@@ -1,0 +1,83 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Requests
+import Vocabulary
+
+/// Truncates or resets a follower's log in the background, and reports what that removed.
+struct LogAdjuster {
+    enum Outcome {
+        case changed, unchanged
+        /// The leader lacks committed records, which this replica keeps.
+        case refused
+    }
+
+    private static let syncRetryMs: Int64 = 1000
+
+    unowned let loop: LoopEnvironment
+    unowned let writer: PartitionWriter
+
+    func apply(
+        _ adjustment: Partition.Adjustment, to partition: Partition, leaderEpoch: LeaderEpoch,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        let work = LogAdjustment(
+            partition, adjustment, leaderEpoch: leaderEpoch,
+            keepsCommitted: loop.topology.image.metadataVersion >= .verifiedStorage,
+            now: loop.turn.now.timestamp)
+        loop.work.run(work) { completion(report(work)) }
+    }
+
+    /// Retries after a shortage of space or descriptors: on an idle partition, no append would do so.
+    func requestSync(of partition: Partition) {
+        do throws(DiskError) {
+            if let sync = try partition.requestSync(loop: loop.id) { loop.turn.emit(.sync(sync)) }
+        } catch {
+            loop.diskFailed(partition.disk, error)
+            guard error.isResourceShortage else { return }
+            loop.timers.schedule(at: loop.now.adding(milliseconds: Self.syncRetryMs)) {
+                requestSync(of: partition)
+            }
+        }
+    }
+
+    @_optimize(none)
+    private func report(_ work: LogAdjustment) -> Outcome {
+        let partition = work.partition
+        if case .failure(let failure) = work.outcome {
+            loop.turn.log(
+                .error, "Failed to truncate or reset a log to match the leader.",
+                partition.id.logFields + [("reason", failure.message)])
+            if let error = failure.diskError { loop.diskFailed(partition.disk, error) }
+        }
+        guard case .success(let adjusted?) = work.outcome else { return .unchanged }
+        writer.wake(adjusted.wake, for: partition)
+        if case .restart = work.adjustment { requestSync(of: partition) }
+        if case .copy(let source, _, _) = work.adjustment, adjusted.hasChanged, let before = work.before,
+            before.startOffset < before.end
+        {
+            loop.counters.replicasRecopied += 1
+            loop.turn.log(
+                .warning,
+                "A replica may have missed tombstones or transaction markers; copying its log again.",
+                partition.id.logFields + [
+                    ("leader", "\(source.broker)"), ("log.end.offset", "\(before.end)"),
+                    ("removed.below.offset", "\(source.mark.offset)"),
+                ])
+        }
+        if let truncation = adjusted.truncation {
+            loop.turn.emit(.log(truncation.logLine(of: partition.id)))
+            if truncation.isRefused {
+                loop.counters.truncationsRefused += 1
+                loop.post(.control(.truncationRefused(partition, work.leaderEpoch)))
+                return .refused
+            }
+            loop.counters.committedRecordsTruncated += UInt64(truncation.committedCount)
+            loop.counters.possiblyCommittedRecordsTruncated += UInt64(
+                clamping: truncation.possiblyCommittedCount)
+        }
+        return adjusted.hasChanged ? .changed : .unchanged
+    }
+}

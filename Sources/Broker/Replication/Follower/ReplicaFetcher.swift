@@ -1,0 +1,307 @@
+import Client
+import CommitLog
+import HashTreeCollections
+import Loops
+import Metadata
+package import Partitions
+import Ports
+package import Requests
+import Vocabulary
+import Wire
+
+/// Replicates the partitions that this broker follows and that are assigned to this loop.
+package final class ReplicaFetcher: PartitionObserver {
+    /// Each leader has two sessions. Replicas that catch up cause large responses and disk reads, which must
+    /// not delay the in-sync replicas that producers wait for.
+    private struct SessionKey: Hashable {
+        let leader: BrokerID
+        let isCatchingUp: Bool
+    }
+
+    private static let retryMs: Int64 = 50
+    /// Longer, because everything that the leader sends to a full disk is discarded.
+    private static let fullDiskRetryMs: Int64 = 2000
+    /// A throttled replica may join the ISR at any time, and must then fetch at once.
+    private static let throttleCheckMs: Int64 = 100
+
+    private let loop: LoopEnvironment
+    private let writer: PartitionWriter
+    private let peers: PeerConnections
+    private let adjuster: LogAdjuster
+    private var sessions: [SessionKey: LeaderSession] = [:]
+    private var assignments: [TopicIDPartition: LeaderSession] = [:]
+    /// The sessions that may have a request to send.
+    private var queued: [LeaderSession] = []
+    private var stalls: ReplicationStalls = ReplicationStalls()
+
+    package init(loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections) {
+        self.loop = loop
+        self.writer = writer
+        self.peers = peers
+        adjuster = LogAdjuster(loop: loop, writer: writer)
+        writer.addObserver(self)
+    }
+
+    // MARK: - Assignment
+
+    /// These partitions have a new leader, or none.
+    package func leadersChanged(_ partitions: [Partition]) {
+        for partition in partitions {
+            remove(partition.key)
+            guard let place = partition.place else { continue }
+            let key = SessionKey(leader: place.leader, isCatchingUp: !isInSync(partition))
+            add(partition, leaderEpoch: place.leaderEpoch, to: key)
+        }
+    }
+
+    private func add(_ partition: Partition, leaderEpoch: LeaderEpoch, to key: SessionKey) {
+        let session = sessions[key] ?? LeaderSession(leader: key.leader, catchesUp: key.isCatchingUp)
+        (sessions[key], assignments[partition.key]) = (session, session)
+        session.add(partition, leaderEpoch: leaderEpoch)
+        enqueue(session)
+    }
+
+    private func remove(_ key: TopicIDPartition) {
+        guard let session = assignments.removeValue(forKey: key) else { return }
+        session.remove(key)
+        stalls.clear(.partition(key))
+        enqueue(session)
+    }
+
+    private func isInSync(_ partition: Partition) -> Bool {
+        loop.topology.image.partitions[partition.key]?.isr.contains(loop.nodeID) ?? false
+    }
+
+    // MARK: - Requests
+
+    /// The leader must learn the new durable offset.
+    package func partitionAdvanced(_ partition: Partition) {
+        guard !assignments.isEmpty, let session = assignments[partition.key] else { return }
+        session.durableMoved(partition.key)
+        enqueue(session)
+    }
+
+    private func enqueue(_ session: LeaderSession) {
+        if session.isQueued { return }
+        session.isQueued = true
+        queued.append(session)
+    }
+
+    /// Called at the end of each call from the host, so that one request carries all changes.
+    /// - Returns: whether any session had changes.
+    package func sendRequests() -> Bool {
+        if queued.isEmpty { return false }
+        let epoch = loop.topology.image.brokers[loop.nodeID]?.epoch ?? -1
+        for session in queued {
+            session.isQueued = false
+            while let (call, number) = session.nextRequest(by: loop.nodeID, epoch: epoch, loop: loop.id) {
+                let purpose: PeerPurpose = session.catchesUp ? .catchUp : .replication
+                peers.send(call, to: session.leader, for: purpose, waitMs: call.limits.waitMs) {
+                    [unowned self] in
+                    switch $0 {
+                    case .success(let response): handle(response, number, session)
+                    case .failure(let failure): requestFailed(number, session, failure.reason)
+                    }
+                }
+            }
+        }
+        queued.removeAll(keepingCapacity: true)
+        return true
+    }
+
+    // MARK: - Responses
+
+    private func handle(_ response: PeerConnections.Response, _ number: Int, _ session: LeaderSession) {
+        var parts: [FetchedPartition] = []
+        var at = response.bodyAt
+        do throws(WireError) {
+            let head = try walkFetchResponse(response.frame.bytes, &at, version: response.version) {
+                parts.append($0)
+            }
+            enqueue(session)
+            if head.error == .none {
+                stalls.clear(.leader(session.leader))
+            } else {
+                noteStall(of: session, head.error.name)
+            }
+            guard session.answered(number, head.error, sessionID: head.sessionID) else { return }
+        } catch {
+            loop.turn.log(
+                .error, "Received a malformed Fetch response from the leader.",
+                [("leader", "\(session.leader)"), ("reason", "\(error)")])
+            return requestFailed(number, session, "\(error)")
+        }
+        for part in parts {
+            let key = TopicIDPartition(topic: part.topicID, partition: part.index)
+            guard let replica = session.copy(key, answeredBy: number) else { continue }
+            apply(part, UnsafeRawBufferPointer(rebasing: response.frame[part.records]), to: replica, session)
+        }
+    }
+
+    private func requestFailed(_ number: Int, _ session: LeaderSession, _ reason: String) {
+        noteStall(of: session, reason)
+        if !session.answered(number, .networkException, sessionID: 0) { enqueue(session) }
+    }
+
+    private func apply(
+        _ part: FetchedPartition, _ records: UnsafeRawBufferPointer, to replica: LeaderSession.Copy,
+        _ session: LeaderSession
+    ) {
+        let partition = replica.partition
+        if let diverging = part.diverging {
+            return adjust(.cut(to: diverging.endOffset, epoch: diverging.epoch), replica, session)
+        }
+        switch part.error {
+        case .none: break
+        case .offsetOutOfRange where part.logStartOffset >= 0:
+            return adjust(.beginAnew(at: part.logStartOffset), replica, session)
+        default: return pause(replica, session, part.error.name)
+        }
+        guard let place = partition.place(toldReplicated: part.removals.replicated),
+            place.leaderEpoch == replica.leaderEpoch
+        else { return }
+        if !records.isEmpty, isFull(partition.disk) {
+            return pause(replica, session, "the log directory is full")
+        }
+        if let adjustment = part.adjustment(
+            for: place, records: records,
+            storesRemovals: loop.topology.image.metadataVersion >= .coordinatedCompaction)
+        {
+            return adjust(adjustment, replica, session)
+        }
+        if records.isEmpty {
+            session.leaderStarts(partition.key, at: part.logStartOffset)
+            writer.wake(
+                partition.follow(highWatermark: part.highWatermark, epoch: replica.leaderEpoch),
+                for: partition)
+        } else if !append(records, highWatermark: part.highWatermark, to: replica, session) {
+            return
+        }
+        stalls.clear(.partition(partition.key))
+        // Also before an adjustment: on an idle partition this is the last response, and the records need an fsync.
+        if session.catchesUp { session.setCaughtUp(partition.key, partition.logEnd >= part.highWatermark) }
+        if part.logStartOffset > place.startOffset {
+            return adjust(.beginAt(part.logStartOffset), replica, session)
+        }
+        promoteIfCaughtUp(partition.key, session)
+    }
+
+    private func append(
+        _ records: UnsafeRawBufferPointer, highWatermark: Offset, to replica: LeaderSession.Copy,
+        _ session: LeaderSession
+    ) -> Bool {
+        let partition = replica.partition
+        loop.counters.copiedBytes += UInt64(records.count)
+        if let failure = writer.append(
+            fetched: records, to: partition, epoch: replica.leaderEpoch, highWatermark: highWatermark,
+            isCatchingUp: session.catchesUp)
+        {
+            // The local disk is fine, so the leader's copy may be corrupt.
+            if failure.diskError == nil, failure.code == .kafkaStorageError { session.suspect(partition.key) }
+            pause(replica, session, failure.message)
+            return false
+        }
+        if isThrottled(partition) {
+            session.hold(partition.key)
+            loop.broker.throttles.follower.charge(records.count, at: loop.now)
+            resume(partition, replica.leaderEpoch)
+        } else {
+            session.wantsMore(partition.key)
+        }
+        return true
+    }
+
+    /// A replica that catches up does not fsync. It can join the ISR only once its log is durable.
+    private func promoteIfCaughtUp(_ key: TopicIDPartition, _ session: LeaderSession) {
+        guard session.catchesUp, let replica = session.copies[key], replica.hasCaughtUp, !replica.isHeld
+        else { return }
+        remove(key)
+        add(
+            replica.partition, leaderEpoch: replica.leaderEpoch,
+            to: SessionKey(leader: session.leader, isCatchingUp: false))
+        adjuster.requestSync(of: replica.partition)
+    }
+
+    // MARK: - Pausing
+
+    private func adjust(
+        _ adjustment: Partition.Adjustment, _ replica: LeaderSession.Copy, _ session: LeaderSession
+    ) {
+        let (partition, epoch) = (replica.partition, replica.leaderEpoch)
+        session.hold(partition.key)
+        noteStall(of: partition, session, adjustment.stallReason)
+        adjuster.apply(adjustment, to: partition, leaderEpoch: epoch) { [unowned self] outcome in
+            switch outcome {
+            case .changed: resume(partition, epoch)
+            // The leader would send the same response again at once.
+            case .unchanged: resume(partition, epoch, at: loop.now.adding(milliseconds: Self.retryMs))
+            // The replica stays paused until the controller begins another leader epoch.
+            case .refused: break
+            }
+        }
+    }
+
+    /// The leader may not know yet that it leads, or the local disk may be full.
+    private func pause(_ replica: LeaderSession.Copy, _ session: LeaderSession, _ reason: String) {
+        let partition = replica.partition
+        session.hold(partition.key)
+        noteStall(of: partition, session, reason)
+        loop.turn.log(
+            .debug, "Paused replication of a partition.", partition.id.logFields + [("reason", reason)])
+        let pauseMs = isFull(partition.disk) ? Self.fullDiskRetryMs : Self.retryMs
+        resume(partition, replica.leaderEpoch, at: loop.now.adding(milliseconds: pauseMs))
+    }
+
+    private func resume(_ partition: Partition, _ epoch: LeaderEpoch, at time: Instant) {
+        loop.timers.schedule(at: time) { [unowned self] in resume(partition, epoch) }
+    }
+
+    private func resume(_ partition: Partition, _ epoch: LeaderEpoch) {
+        guard let session = assignments[partition.key], session.copies[partition.key]?.leaderEpoch == epoch
+        else { return }
+        if isThrottled(partition), let free = loop.broker.throttles.follower.nextFree(after: loop.now) {
+            return resume(
+                partition, epoch, at: min(free, loop.now.adding(milliseconds: Self.throttleCheckMs)))
+        }
+        session.wantsMore(partition.key)
+        enqueue(session)
+        promoteIfCaughtUp(partition.key, session)
+    }
+
+    /// KIP-73.
+    private func isThrottled(_ partition: Partition) -> Bool {
+        guard loop.broker.throttles.follower.isLimited, let topic = loop.topology.topic(id: partition.topicID)
+        else { return false }
+        return topic.config.throttledFollowers.contains(partition.id.partition, on: loop.nodeID)
+            && !isInSync(partition)
+    }
+
+    private func isFull(_ disk: BrokerDisk) -> Bool {
+        disk.standing == .full || disk.available < loop.broker.config.diskMinFreeBytes
+    }
+
+    private func noteStall(
+        of partition: Partition, _ session: LeaderSession, _ reason: @autoclosure () -> String
+    ) {
+        guard let stalledMs = stalls.failed(.partition(partition.key), at: loop.now) else { return }
+        loop.turn.log(
+            .warning, "A follower makes no progress.",
+            partition.id.logFields + [
+                ("leader", "\(session.leader)"), ("log.end.offset", "\(partition.logEnd)"),
+                ("stalled.ms", "\(stalledMs)"),
+                ("reason", reason()),
+            ])
+    }
+
+    private func noteStall(of session: LeaderSession, _ reason: String) {
+        guard !session.copies.isEmpty, let stalledMs = stalls.failed(.leader(session.leader), at: loop.now)
+        else { return }
+        loop.turn.log(
+            .warning, "Followers cannot fetch from their leader.",
+            [
+                ("leader", "\(session.leader)"), ("partitions", "\(session.copies.count)"),
+                ("stalled.ms", "\(stalledMs)"),
+                ("reason", reason),
+            ])
+    }
+}

@@ -1,0 +1,92 @@
+import Journal
+import Loops
+import Partitions
+import Ports
+import Requests
+import Vocabulary
+
+/// Drives the journal writes of one loop, and remembers which partitions wait for which write.
+final class JournalWriter {
+    private struct Wait {
+        let write: UInt64
+        let partition: Partition
+    }
+
+    private let loop: LoopEnvironment
+    private var waits: [Wait] = []
+    /// The disks with appends since the last `writeAll`.
+    private var appendedTo: [BrokerDisk] = []
+
+    init(loop: LoopEnvironment) { self.loop = loop }
+
+    /// - Parameter write: nil if the journal did not take the records. It may then need to grow.
+    func add(_ partition: Partition, write: UInt64?) {
+        if let write { waits.append(Wait(write: write, partition: partition)) }
+        if !appendedTo.contains(where: { $0 === partition.disk }) { appendedTo.append(partition.disk) }
+    }
+
+    func writeAll() {
+        if appendedTo.isEmpty { return }
+        for disk in appendedTo { write(disk) }
+        appendedTo.removeAll(keepingCapacity: true)
+    }
+
+    /// A write of this loop has ended. Starts the next, and notifies the other loops.
+    /// - Returns: the last durable write, if this loop waits for it.
+    func written(_ disk: BrokerDisk, _ ticket: Journal.Ticket, _ error: DiskError?) -> UInt64? {
+        if let error {
+            loop.diskFailed(disk, error)
+            return nil
+        }
+        let (upTo, waiting) = journal(of: disk).ended(ticket)
+        write(disk)
+        var others = waiting & ~loop.id.bit
+        while others != 0 {
+            loop.post(.data(.journalWritten(disk, upTo: upTo), to: LoopID(others.trailingZeroBitCount)))
+            others &= others - 1
+        }
+        return waiting & loop.id.bit != 0 ? upTo : nil
+    }
+
+    func takeDurable(on disk: BrokerDisk, upTo write: UInt64) -> [Partition] {
+        var durable: [Partition] = []
+        waits.removeAll { wait in
+            guard wait.partition.disk === disk, wait.write <= write else { return false }
+            durable.append(wait.partition)
+            return true
+        }
+        return durable
+    }
+
+    /// A journal that cannot grow for lack of space keeps its size.
+    func grew(_ disk: BrokerDisk, by write: DurableWrite, _ error: DiskError?) {
+        guard let error else { return journal(of: disk).grew(by: write) }
+        journal(of: disk).cannotGrow()
+        if error.reason != .noSpace { loop.diskFailed(disk, error) }
+    }
+
+    private func write(_ disk: BrokerDisk) {
+        let journal = journal(of: disk)
+        while let (write, ticket) = journal.nextWrite() {
+            loop.turn.emit(
+                .sync(
+                    SyncRequest(
+                        disk: journal.disk, write: write, owner: .journal(disk, ticket), loop: loop.id)))
+        }
+        // The last free space is left to the records.
+        let mayGrow =
+            journal.disk !== disk.disk
+            || disk.available - journal.stepBytes > loop.broker.config.diskThrottleFreeBytes
+        if mayGrow, let growth = journal.nextGrowth() {
+            disk.took(growth.bytes.count)
+            let owner = SyncOwner.journalGrowth(disk, growth)
+            loop.turn.emit(.sync(SyncRequest(disk: journal.disk, write: growth, owner: owner, loop: loop.id)))
+        }
+        if journal.takeRoundDue(mayGrow: mayGrow) { loop.post(.control(.journalFills(disk))) }
+    }
+
+    private func journal(of disk: BrokerDisk) -> Journal {
+        guard let journal = disk.journal else { invariantFailed("\(disk.disk.name) has no journal") }
+        return journal
+    }
+}

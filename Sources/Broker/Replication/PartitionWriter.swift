@@ -1,0 +1,212 @@
+package import CommitLog
+import Loops
+package import Partitions
+import Ports
+package import Requests
+import Synchronization
+package import Vocabulary
+
+/// A part of a data loop that waits for partitions, other than through `PartitionWriter.awaitCommit`.
+package protocol PartitionObserver: AnyObject {
+    /// The high watermark or the durable offset has moved, or the replica's role has changed.
+    func partitionAdvanced(_ partition: Partition)
+    /// The logs have new records for followers.
+    func logsGrew(_ partitions: [Partition])
+}
+
+extension PartitionObserver {
+    package func logsGrew(_ partitions: [Partition]) {}
+}
+
+/// A data loop's only way to write to a partition: it appends, starts the fsync, reports disk failures, waits
+/// for the commit and wakes the readers on all loops.
+///
+/// Wake-ups are deferred to the end of the host's call. No waiter runs inside an append, and a follower gets
+/// everything from one call in one response.
+package final class PartitionWriter {
+    /// Partitions by the index of the loop to notify.
+    private struct WakeUps {
+        private(set) var loops: UInt64 = 0
+        private var partitions: [[Partition]] = Array(repeating: [], count: LoopID.countMax)
+
+        mutating func add(_ partition: Partition, for mask: UInt64) {
+            loops |= mask
+            var rest = mask
+            while rest != 0 {
+                partitions[rest.trailingZeroBitCount].append(partition)
+                rest &= rest - 1
+            }
+        }
+
+        mutating func take(for loop: LoopID) -> [Partition] {
+            if loops & loop.bit == 0 { return [] }
+            loops &= ~loop.bit
+            defer { partitions[loop.index] = [] }
+            return partitions[loop.index]
+        }
+
+        var firstLoop: LoopID? { loops == 0 ? nil : LoopID(loops.trailingZeroBitCount) }
+    }
+
+    private struct Observer { unowned let value: any PartitionObserver }
+
+    private let loop: LoopEnvironment
+    private let commits: CommitWaits
+    private let journals: JournalWriter
+    private var observers: [Observer] = []
+    private var advanced: WakeUps = WakeUps()
+    private var grown: WakeUps = WakeUps()
+
+    package init(loop: LoopEnvironment) {
+        self.loop = loop
+        commits = CommitWaits(loop: loop)
+        journals = JournalWriter(loop: loop)
+    }
+
+    package func addObserver(_ observer: any PartitionObserver) {
+        observers.append(Observer(value: observer))
+    }
+
+    // MARK: - Appending
+
+    /// Appends batches to a partition that this broker leads, with one write. Unless the result has a failure,
+    /// each item holds its own outcome.
+    /// - Parameter epoch: fails the append if the leader epoch is another.
+    package func append(
+        _ items: inout [AppendItem], to partition: Partition, in epoch: LeaderEpoch? = nil, awaitsCommit: Bool
+    ) -> Partition.Appended {
+        let appended = partition.append(
+            &items, in: epoch, awaits: awaitsCommit, loop: loop.id, now: loop.turn.now.timestamp)
+        complete(appended, on: partition, byteCount: items.reduce(0) { $0 + $1.bytes.count })
+        return appended
+    }
+
+    /// Appends batches that a follower has fetched.
+    func append(
+        fetched records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch,
+        highWatermark: Offset,
+        isCatchingUp: Bool
+    ) -> Partition.Failure? {
+        let appended = partition.append(
+            fetched: records, epoch: epoch, highWatermark: highWatermark, catchesUp: isCatchingUp,
+            loop: loop.id,
+            now: loop.turn.now.timestamp)
+        complete(appended, on: partition, byteCount: records.count)
+        return appended.failure
+    }
+
+    private func complete(_ appended: Partition.Appended, on partition: Partition, byteCount: Int) {
+        if let error = appended.failure?.diskError { loop.diskFailed(partition.disk, error) }
+        // A failure after the write, such as one to begin the fsync, leaves the records in the journal.
+        if appended.failure == nil || appended.journalWrite != nil {
+            partition.disk.took(byteCount)
+            if partition.disk.journal != nil { journals.add(partition, write: appended.journalWrite) }
+        }
+        if let sync = appended.sync { loop.turn.emit(.sync(sync)) }
+        if let range = appended.writeBack { loop.turn.emit(.writeBack(range)) }
+        grown.add(partition, for: appended.followers)
+        advanced.add(partition, for: appended.wake)
+    }
+
+    // MARK: - Waiting for the commit
+
+    /// Waits until the high watermark reaches `end`, after an append with `awaitsCommit`.
+    package func awaitCommit(
+        of appended: Partition.Appended, on partition: Partition, upTo end: Offset,
+        _ waiter: any CommitWaiter, tag: Int
+    ) {
+        commits.add(waiter, tag: tag, on: partition, upTo: end, truncations: appended.cuts)
+    }
+
+    /// Waits until the high watermark reaches `end`, for records that were appended earlier.
+    package func awaitCommit(on partition: Partition, upTo end: Offset, _ waiter: any CommitWaiter, tag: Int)
+    {
+        commits.add(waiter, tag: tag, on: partition, upTo: end, truncations: partition.committed.cuts)
+        // The commit or the loss of leadership may already have happened, and then nothing would wake this loop.
+        if partition.await(by: loop.id) ?? end >= end || !partition.isLed {
+            advanced.add(partition, for: loop.id.bit)
+        }
+    }
+
+    /// Fails the partitions that are not committed in time. Does nothing if the waiter already has a timeout.
+    package func setTimeout(of waiter: any CommitWaiter, milliseconds: Int32) {
+        commits.setTimeout(of: waiter, milliseconds: milliseconds)
+    }
+
+    /// Fails everything that waits for the partition on this loop.
+    package func failCommitWaits(on partition: Partition, _ code: ErrorCode, _ message: String) {
+        commits.failAll(on: partition, code, message)
+    }
+
+    var commitWaitCount: Int { commits.count }
+
+    // MARK: - Waking
+
+    /// - Parameter loops: the mask that a method of `Partition` returned.
+    package func wake(_ loops: UInt64, for partition: Partition) { advanced.add(partition, for: loops) }
+
+    /// Has `logsGrew` called on these loops.
+    package func wakeFollowers(_ loops: UInt64, of partition: Partition) { grown.add(partition, for: loops) }
+
+    package var hasLocalWakeUps: Bool { (advanced.loops | grown.loops) & loop.id.bit != 0 }
+
+    package func runLocalWakeUps() {
+        while hasLocalWakeUps {
+            for partition in advanced.take(for: loop.id) { partitionAdvanced(partition) }
+            let partitions = grown.take(for: loop.id)
+            if !partitions.isEmpty { for observer in observers { observer.value.logsGrew(partitions) } }
+        }
+    }
+
+    package func postWakeUps() {
+        while let id = grown.firstLoop { loop.post(.data(.grew(grown.take(for: id)), to: id)) }
+        while let id = advanced.firstLoop { loop.post(.data(.advanced(advanced.take(for: id)), to: id)) }
+    }
+
+    private func partitionAdvanced(_ partition: Partition) {
+        if commits.hasWaits(on: partition) { completeCommits(on: partition) }
+        for observer in observers { observer.value.partitionAdvanced(partition) }
+    }
+
+    private func completeCommits(on partition: Partition) {
+        // A partition that is closed for a log move still leads, and completes its commits.
+        if !partition.isLed, let refusal = partition.refusalToWrite(inSyncMin: 0) {
+            return commits.failAll(on: partition, refusal.code, refusal.message)
+        }
+        let committed = partition.committed
+        commits.complete(on: partition, committed)
+        guard commits.hasWaits(on: partition), partition.await(by: loop.id) != committed.highWatermark else {
+            return
+        }
+        // Through the mailbox, so that a busy writer on another loop cannot keep this loop here.
+        loop.post(.data(.advanced([partition]), to: loop.id))
+    }
+
+    // MARK: - fsync
+
+    /// Starts the journal writes for all appends since the last call.
+    package func writeJournals() { journals.writeAll() }
+
+    package func journalWritten(_ disk: BrokerDisk, upTo write: UInt64) {
+        for partition in journals.takeDurable(on: disk, upTo: write) {
+            wake(partition.journalWritten(upTo: write), for: partition)
+        }
+    }
+
+    package func synced(_ outcome: SyncOutcome) {
+        switch outcome.owner {
+        case .journal(let disk, let ticket):
+            if let write = journals.written(disk, ticket, outcome.error) { journalWritten(disk, upTo: write) }
+        case .journalGrowth(let disk, let write): journals.grew(disk, by: write, outcome.error)
+        case .partition(let partition, let sync):
+            if let error = outcome.error { return loop.diskFailed(partition.disk, error) }
+            let synced = partition.syncCompleted(sync, loop: loop.id)
+            if let error = synced.diskError { loop.diskFailed(partition.disk, error) }
+            if let next = synced.sync { loop.turn.emit(.sync(next)) }
+            if partition.disk.isSettling.load(ordering: .relaxed) { loop.post(.control(.synced([]))) }
+            wake(synced.wake, for: partition)
+        case .metadataLog, .snapshot:
+            invariantFailed("a quorum fsync was misrouted to data loop \(loop.id.index)")
+        }
+    }
+}

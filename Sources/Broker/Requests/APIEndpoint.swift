@@ -1,0 +1,180 @@
+import Client
+import Loops
+import Metadata
+import Partitions
+import Vocabulary
+import Wire
+
+/// The dispatcher's entry for one API. Its implementations know the request type.
+protocol APIEndpoint: AnyObject {
+    var api: ServedAPI { get }
+    var flexibleFrom: Int16 { get }
+
+    /// Takes a request from a connection.
+    func receive(
+        _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ connection: BrokerConnection,
+        _ sequence: UInt64) throws(WireError)
+
+    /// Takes an internal request, which needs no authorization and runs in a later call of the loop.
+    func post(_ body: [UInt8], _ context: RequestContext)
+}
+
+struct EndpointServices {
+    let loop: LoopEnvironment
+    let responder: Responder
+    let peers: PeerConnections
+
+    /// The error for the first permission that the sender lacks.
+    func denial(of accesses: [Access], for origin: RequestOrigin, by authorizer: any Authorizer) -> ErrorCode?
+    {
+        accesses.first { access in
+            // An id without a topic stays as it is.
+            guard case .topicID(let id) = access.resource, let topic = loop.topology.image.topic(id) else {
+                return !authorizer.allows(access, for: origin)
+            }
+            return !authorizer.allows(Access(access.operation, topic: topic.name), for: origin)
+        }?.errorIfDenied
+    }
+}
+
+final class InPlaceEndpoint<Handler: InPlaceHandler>: APIEndpoint {
+    let api: ServedAPI = ServedAPI(inPlace: Handler.self)
+    let flexibleFrom: Int16 = Handler.Request.flexibleFrom
+    private let handler: Handler
+    private let services: EndpointServices
+
+    init(_ handler: Handler, _ services: EndpointServices) {
+        self.handler = handler
+        self.services = services
+    }
+
+    func receive(
+        _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ connection: BrokerConnection,
+        _ sequence: UInt64
+    ) throws(WireError) {
+        var denial: ErrorCode?
+        if let authorizer = services.loop.authorizer { denial = try authorize(body, context, authorizer) }
+        try handler.handle(
+            InPlaceRequest(
+                body: body, context: context, connection: connection, sequence: sequence, denial: denial))
+    }
+
+    @inline(never)
+    private func authorize(
+        _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ authorizer: any Authorizer
+    ) throws(WireError) -> ErrorCode? {
+        guard Handler.Request.validVersions.contains(context.version) else { return .unsupportedVersion }
+        var at = 0
+        let request = try Handler.Request(body.bytes, &at, version: context.version)
+        let accesses = Handler.accesses(of: request, version: context.version)
+        return services.denial(of: accesses, for: context.origin, by: authorizer)
+    }
+
+    func post(_ body: [UInt8], _ context: RequestContext) {
+        invariantFailed("\(Handler.Request.self) is only accepted from connections")
+    }
+}
+
+/// Follows a handler's `Route`: to this loop, another loop, another broker, or several of them.
+final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
+    private typealias Request = Handler.Request
+    private typealias Response = Request.Response
+
+    let api: ServedAPI = ServedAPI(Handler.self)
+    let flexibleFrom: Int16 = Handler.Request.flexibleFrom
+    /// Nil unless `home` is this loop.
+    private let handler: Handler?
+    /// The loop that `Destination.here` stands for.
+    private let home: LoopID
+    private let services: EndpointServices
+
+    init(handler: Handler?, home: LoopID, _ services: EndpointServices) {
+        self.handler = handler
+        self.home = home
+        self.services = services
+    }
+
+    func receive(
+        _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ connection: BrokerConnection,
+        _ sequence: UInt64
+    ) throws(WireError) {
+        var at = 0
+        let request = try Request(body.bytes, &at, version: context.version)
+        if let authorizer = services.loop.authorizer {
+            let accesses = Handler.accesses(of: request, version: context.version)
+            if let error = services.denial(of: accesses, for: context.origin, by: authorizer) {
+                return Handler.reply(to: request, context, by: services.responder).fail(error)
+            }
+        }
+        route(request, context) { Array(body[..<at]) }
+    }
+
+    func post(_ body: [UInt8], _ context: RequestContext) {
+        var at = 0
+        do throws(WireError) {
+            route(try Request(body.span.bytes, &at, version: context.version), context) { body }
+        } catch {
+            invariantFailed("an internal \(Request.self) does not decode: \(error)")
+        }
+    }
+
+    private func route(_ request: Request, _ context: RequestContext, body: () -> [UInt8]) {
+        let route = Handler.route(request, with: Router(loop: services.loop, context: context))
+        switch route.plan {
+        case .rejected(let error): Handler.reply(to: request, context, by: services.responder).fail(error)
+        case .whole(let destination): send(request, context, to: destination, route.forwarding, body: body)
+        case .split(let parts, let merge):
+            let (reply, error) = (
+                Handler.reply(to: request, context, by: services.responder), route.forwarding.error
+            )
+            let (apiKey, version) = (context.apiKey, context.version)
+            var responses = [Response?](repeating: nil, count: parts.count)
+            var pending = parts.count
+            for (index, (destination, part)) in parts.enumerated() {
+                var context = context
+                context.target = .caller(
+                    LoopCallback(on: services.loop.id) { encoded in
+                        responses[index] =
+                            encoded.decoded(apiKey: apiKey, version: version)
+                            ?? Handler.errorResponse(to: part, .policyViolation, version: version)
+                        pending -= 1
+                        guard pending == 0 else { return }
+                        let failed = { Handler.errorResponse(to: request, error, version: version) }
+                        reply.send(merge(responses.map { $0! }, failed), ifTooLarge: .policyViolation)
+                    })
+                send(part, context, to: destination, route.forwarding) { part.encoded(version: version) }
+            }
+        }
+    }
+
+    private func send(
+        _ request: Request, _ context: RequestContext, to destination: Destination, _ forwarding: Forwarding,
+        body: () -> [UInt8]
+    ) {
+        var loop = home
+        switch destination {
+        case .here: break
+        case .loop(let index): loop = LoopID(index)
+        case .broker(let broker):
+            let reply = Handler.reply(to: request, context, by: services.responder)
+            let call = MessageCall(request, versionMin: context.version, versionMax: context.version)
+            return services.peers.forward(call, for: context, to: broker, waitMs: forwarding.waitMs) {
+                (result: Result<Response, PeerFailure>) in
+                if case .success(let response) = result {
+                    reply.send(response)
+                } else {
+                    reply.fail(forwarding.error)
+                }
+            }
+        }
+        if let handler, loop == home, context.origin.kind != .local {
+            return handler.handle(request, Handler.reply(to: request, context, by: services.responder))
+        }
+        let routed = RoutedRequest(context: context, body: body())
+        switch loop {
+        case .control: services.loop.post(.control(.request(routed)))
+        case .quorum: services.loop.post(.quorum(.kafka(routed)))
+        default: services.loop.post(.data(.request(routed), to: loop))
+        }
+    }
+}

@@ -1,0 +1,94 @@
+import HashTreeCollections
+package import Loops
+package import Metadata
+package import Partitions
+package import Vocabulary
+
+/// What clients of one listener are told about the cluster, made from one topology.
+package final class ClusterView {
+    package let topology: Topology
+    package let config: BrokerConfig
+    package let clusterID: String
+    package let listener: String
+
+    package init(topology: Topology, config: BrokerConfig, clusterID: String, listener: String) {
+        self.topology = topology
+        self.config = config
+        self.clusterID = clusterID
+        self.listener = listener
+    }
+
+    package var image: ClusterImage { topology.image }
+
+    /// Configurations in force on this broker.
+    package var configs: EffectiveConfigs {
+        EffectiveConfigs(image: image, broker: config.nodeID, staticProperties: config.properties)
+    }
+
+    package struct Node {
+        package let id: BrokerID
+        package let host: String
+        package let port: Int32
+        package let rack: String?
+        package let isFenced: Bool
+    }
+
+    /// The brokers that have an endpoint for this listener, by id.
+    package func nodes(includingFenced: Bool) -> [Node] {
+        image.brokersByID.compactMap { broker in
+            guard includingFenced || !broker.isFenced else { return nil }
+            guard let (host, port) = address(of: broker) else { return nil }
+            return Node(id: broker.id, host: host, port: port, rack: broker.rack, isFenced: broker.isFenced)
+        }
+    }
+
+    /// The controller, where clients can reach it. Else this broker, which forwards what is meant for it.
+    package var controllerID: BrokerID { isReachable(topology.controller) ? topology.controller : config.nodeID }
+
+    /// Whether clients of this listener can reach a broker.
+    package func isReachable(_ id: BrokerID) -> Bool {
+        guard let broker = image.brokers[id], !broker.isFenced else { return false }
+        return address(of: broker) != nil
+    }
+
+    /// What of a partition its leader's clients must know.
+    package func leader(of partition: PartitionState) -> (error: ErrorCode, leader: BrokerID) {
+        if partition.leader == .none || image.brokers[partition.leader]?.isFenced ?? true {
+            return (.leaderNotAvailable, .none)
+        }
+        if !isReachable(partition.leader) { return (.listenerNotFound, .none) }
+        return (.none, partition.leader)
+    }
+
+    /// Replicas that do not run: their broker is away, or the directory they lie in.
+    package func offlineReplicas(of partition: PartitionState) -> [Int32] {
+        zip(partition.replicas, partition.directories).compactMap { id, directory in
+            guard let broker = image.brokers[id], !broker.isFenced else { return id.value }
+            if directory == ReplicaDirectory.lost || directory == ReplicaDirectory.emptied { return id.value }
+            if directory == ReplicaDirectory.unassigned || directory == ReplicaDirectory.migrating {
+                return nil
+            }
+            return broker.directories.contains(directory) ? nil : id.value
+        }
+    }
+
+    private func address(of broker: BrokerRegistration) -> (host: String, port: Int32)? {
+        if broker.id == config.nodeID, let own = config.endpoint(of: listener) { return (own.host, own.port) }
+        guard let endpoint = broker.endpoint(listener) else { return nil }
+        return (endpoint.host, Int32(endpoint.port))
+    }
+}
+
+/// What everyone may do while there is no authorizer, as bits by Kafka's operation numbers (KIP-430).
+package enum AuthorizedOperations {
+    /// Not asked for.
+    package static let omitted = Int32.min
+    /// read, write, create, delete, alter, describe, describe configs, alter configs.
+    package static let topic = bits([3, 4, 5, 6, 7, 8, 10, 11])
+    /// read, delete, describe, describe configs, alter configs.
+    package static let group = bits([3, 6, 8, 10, 11])
+    /// create, alter, describe, cluster action, describe configs, alter configs, idempotent write.
+    package static let cluster = bits([5, 7, 8, 9, 10, 11, 12])
+
+    private static func bits(_ operations: [Int32]) -> Int32 { operations.reduce(0) { $0 | 1 << $1 } }
+}

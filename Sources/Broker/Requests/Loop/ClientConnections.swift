@@ -1,0 +1,81 @@
+package import Loops
+import Partitions
+import Vocabulary
+
+/// The client connections of one data loop. Every response to them ends in `complete`.
+package final class ClientConnections {
+    /// What a client that does not read can make the broker buffer, apart from the response that exceeds it.
+    private static let outputBytesMax: Int = 256 << 10
+
+    private let loop: LoopEnvironment
+    private var connections: [UInt64: BrokerConnection] = [:]
+    private var unread: UnreadAnswers = UnreadAnswers()
+
+    package init(loop: LoopEnvironment) { self.loop = loop }
+
+    var loopID: LoopID { loop.id }
+    package var count: Int { connections.count }
+
+    /// Nil if the connection is closed or belongs to another loop.
+    package subscript(id: ConnectionID?) -> BrokerConnection? {
+        guard let id, id.loop == loop.id else { return nil }
+        return connections[id.number]
+    }
+
+    package func open(listener: String, address: String) -> BrokerConnection {
+        let connection = loop.makeConnection(listener: listener, address: address, isOutbound: false)
+        connection.outputMax = Self.outputBytesMax
+        connections[connection.id] = connection
+        loop.counters.connectionsOpened += 1
+        return connection
+    }
+
+    package func closed(_ connection: BrokerConnection) {
+        connections[connection.id] = nil
+        loop.counters.connectionsClosed += 1
+        connection.client.delayedRequest.take()?.connectionClosed()
+        loop.work.drop(of: connection)
+    }
+
+    /// Closes a connection that broke the protocol or a limit.
+    @inline(never)
+    package func reject(
+        _ connection: BrokerConnection, _ message: String, _ fields: [(key: String, value: String)] = []
+    ) {
+        loop.counters.connectionsRefused += 1
+        loop.turn.log(
+            .warning, message, fields + [("peer", connection.peer), ("listener", connection.listener)])
+        loop.turn.close(connection)
+    }
+
+    /// Releases a response that was written to `connection.queue(for: sequence)`, and counts it.
+    /// - Parameter bytes: the memory that it takes, without file regions.
+    package func complete(
+        _ context: RequestContext, _ sequence: UInt64, on connection: BrokerConnection, bytes: Int,
+        _ errors: ErrorCounts
+    ) {
+        connection.replyWritten(sequence)
+        loop.turn.markDirty(connection)
+        count(context, errors)
+        for backlogged in unread.note(bytes, among: connections.values) {
+            backlogged.output.discard()
+            reject(
+                backlogged, "Response buffer limit exceeded; closed the connection with the largest backlog.")
+        }
+    }
+
+    /// Counts a request whose response is not sent: it had acks=0, or its connection is closed.
+    package func count(_ context: RequestContext, _ errors: ErrorCounts) { loop.count(context, errors) }
+
+    /// Stops reading from a connection for the `throttle_time_ms` of its last response (KIP-219).
+    package func throttle(_ connection: BrokerConnection, milliseconds: Int32) {
+        if connection.throttledUntil != nil { return }
+        let until = loop.turn.now.instant.adding(milliseconds: Int64(milliseconds))
+        connection.throttledUntil = until
+        loop.timers.schedule(at: until) { [weak connection, turn = loop.turn] in
+            guard let connection else { return }
+            connection.throttledUntil = nil
+            turn.markDirty(connection)
+        }
+    }
+}

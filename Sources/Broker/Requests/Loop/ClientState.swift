@@ -1,0 +1,44 @@
+package import Loops
+package import Partitions
+
+/// A request that waits on its connection's loop. A connection has at most one.
+package protocol DelayedRequest: AnyObject {
+    /// The connection's next request is complete, and cannot begin before this one has its response.
+    func nextRequestArrived(apiKey: Int16, frame: UnsafeRawBufferPointer)
+    func connectionClosed()
+}
+
+/// What a data loop keeps with a connection.
+package final class ClientState {
+    /// ApiVersions replaces it when the sender identifies itself.
+    package var origin: RequestOrigin
+    package var delayedRequest: (any DelayedRequest)?
+    /// Saves a lookup, because a producer usually stays with its topic.
+    package var lastProduced: Topic?
+    /// This broker opened the connection, to another broker.
+    package let isOutbound: Bool
+    var produceTopologyVersion: UInt64 = 0
+    var spent: TurnShares.Spent = TurnShares.Spent()
+    private var lastClientID: String = ""
+
+    init(origin: RequestOrigin, isOutbound: Bool) {
+        self.origin = origin
+        self.isOutbound = isOutbound
+    }
+
+    /// Reuses the previous request's string. Invalid UTF-8 is replaced, as in Kafka.
+    func clientID(from bytes: UnsafeRawBufferPointer) -> String {
+        if !lastClientID.withUTF8({ $0.count == bytes.count && $0.elementsEqual(bytes) }) {
+            lastClientID = String(decoding: bytes, as: UTF8.self)
+            // Replacement characters must not push it past the length that a forwarded header can hold.
+            if lastClientID.utf8.count > Int(Int16.max) {
+                lastClientID = String(lastClientID.unicodeScalars.prefix(8000))
+            }
+        }
+        return lastClientID
+    }
+}
+
+extension BrokerConnection {
+    package var client: ClientState { unsafeDowncast(companion!, to: ClientState.self) }
+}

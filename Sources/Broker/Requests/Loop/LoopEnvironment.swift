@@ -1,0 +1,96 @@
+package import Loops
+package import Metadata
+package import Partitions
+package import Ports
+package import Vocabulary
+
+/// What all parts of one data loop share: the time, the topology, timers, background work and counters.
+///
+/// It outlives the parts, so the closures that they leave with it capture them as `unowned`.
+package final class LoopEnvironment {
+    package let id: LoopID
+    package let broker: Broker
+    package let nodeID: BrokerID
+    package let turn: LoopTurn
+    package let timers: LoopTimers
+    package let work: BackgroundWork
+    /// Does not change during one call from the host.
+    package private(set) var topology: Topology
+    package private(set) var routes: PeerRoutes
+    package var counters: LoopCounters = LoopCounters()
+    package var random: SeededGenerator
+    let loopCount: Int
+    let authorizer: (any Authorizer)?
+    private var reports: CounterReports
+    private var lastConnectionID: UInt64 = 0
+
+    package init(id: LoopID, broker: Broker, now: Moment, seed: UInt64) {
+        self.id = id
+        self.broker = broker
+        (nodeID, loopCount, authorizer) = (
+            broker.config.nodeID, broker.config.dataLoops, broker.config.authorizer
+        )
+        turn = LoopTurn(now: now)
+        timers = LoopTimers(now: now.instant)
+        work = BackgroundWork(loop: id, turn: turn)
+        topology = broker.topology.current()
+        routes = PeerRoutes(topology.image, broker.config)
+        random = SeededGenerator(seed: seed)
+        reports = CounterReports(now: now.instant)
+    }
+
+    package var now: Instant { turn.now.instant }
+
+    /// Begins a call from the host.
+    package func begin(at now: Moment) {
+        turn.now = now
+        reports.countAnswered(in: &counters, now: now.instant)
+        guard broker.topology.currentVersion != topology.version else { return }
+        topology = broker.topology.current()
+        routes = PeerRoutes(topology.image, broker.config)
+    }
+
+    /// - Returns: when to call again, if there are unpublished counts.
+    package func publishCounters() -> Instant? {
+        reports.publish(counters, now: now) { broker.metrics.publish(counters, of: id) }
+    }
+
+    /// The latency is recorded at the next `begin`, after the host has sent the response.
+    func count(_ context: RequestContext, _ errors: ErrorCounts) {
+        reports.noteAnswered(context.apiKey, receivedAt: context.receivedAt)
+        if !errors.entries.isEmpty { counters.add(errors, of: context.apiKey) }
+    }
+
+    @inline(never)
+    package func post(_ mail: Mail) { turn.emit(.post(mail)) }
+
+    package func diskFailed(_ disk: BrokerDisk, _ error: DiskError) {
+        post(.control(.diskFailed(disk, error)))
+    }
+
+    /// Whether this loop runs the shards for that partition of the coordinators' topics.
+    package func coordinates(partition index: Int32) -> Bool {
+        CoordinatorKind.loop(ofPartition: index, loopCount: loopCount) == id
+    }
+
+    /// The broker's configuration, including dynamic changes.
+    package var configs: EffectiveConfigs {
+        EffectiveConfigs(image: topology.image, broker: nodeID, staticProperties: broker.config.properties)
+    }
+
+    package func view(for context: RequestContext) -> ClusterView {
+        ClusterView(
+            topology: topology, config: broker.config, clusterID: broker.clusterID,
+            listener: context.origin.listener)
+    }
+
+    func makeConnection(listener: String, address: String, isOutbound: Bool) -> BrokerConnection {
+        lastConnectionID += 1
+        let connection = BrokerConnection(id: lastConnectionID, listener: listener, peer: address)
+        let origin = RequestOrigin(
+            kind: .client, principal: .anonymous, listener: listener, address: address,
+            connection: ConnectionID(loop: id, number: connection.id))
+        connection.companion = ClientState(origin: origin, isOutbound: isOutbound)
+        return connection
+    }
+}

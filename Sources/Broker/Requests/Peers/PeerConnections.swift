@@ -1,0 +1,208 @@
+package import Client
+import HashTreeCollections
+package import Loops
+import Metadata
+import Partitions
+package import Vocabulary
+package import Wire
+
+package enum PeerFailure: Error, Equatable {
+    /// The request did not leave this broker.
+    case unsent(String)
+    /// The request was sent, and may have taken effect.
+    case unanswered(String)
+
+    package var reason: String {
+        switch self {
+        case .unsent(let reason), .unanswered(let reason): reason
+        }
+    }
+}
+
+/// A broker handles a connection's requests one at a time, so each purpose has its own connection.
+package enum PeerPurpose: Hashable {
+    case replication, catchUp, repair, groupLag, verification, markers, forwarding
+}
+
+/// One data loop's connections to the other brokers.
+package final class PeerConnections {
+    /// A response body. The memory is valid only during the completion.
+    package struct Response {
+        package let frame: UnsafeRawBufferPointer
+        package let bodyAt: Int
+        package let version: Int16
+    }
+
+    package typealias Completion = (Result<Response, PeerFailure>) -> Void
+
+    /// The `client_software_name` by which brokers recognize each other.
+    package static let softwareName: String = "needletail-broker"
+    /// Added to the time that a request may wait by its own terms. Clients give up after 30 s or more.
+    private static let responseMs: Int64 = 10_000
+
+    private let loop: LoopEnvironment
+    private var client: PeerClient<Completion>
+    /// The brokers that each client connection has forwarded requests to.
+    private var forwardedTo: [UInt64: Set<BrokerID>] = [:]
+    private var activeBrokers: (topologyVersion: UInt64, ids: Set<BrokerID>) = (0, [])
+
+    package init(loop: LoopEnvironment, seed: UInt64) {
+        self.loop = loop
+        client = PeerClient(
+            clientID: "broker-\(loop.nodeID)", chance: SeededGenerator(seed: seed), now: loop.now)
+    }
+
+    // MARK: - Requests
+
+    /// Sends a request of this broker's own. `completion` is never called before this returns.
+    package func send(
+        _ call: any ClientCall, to broker: BrokerID, for purpose: PeerPurpose, waitMs: Int32 = 0,
+        completion: @escaping Completion
+    ) {
+        let lane = PeerLane(broker: broker, purpose: purpose)
+        client.ask(completion, call, on: lane, by: deadline(waitMs), now: loop.now)
+    }
+
+    /// - Parameter completion: receives nil if there is no valid response.
+    package func call<Request: RequestMessage>(
+        _ request: Request, versionMax: Int16 = .max, to broker: BrokerID, for purpose: PeerPurpose,
+        completion: @escaping (Request.Response?) -> Void
+    ) {
+        send(MessageCall(request, versionMax: versionMax), to: broker, for: purpose) {
+            completion(try? Self.decode($0).get())
+        }
+    }
+
+    /// Sends a client's request under the client's identity. Each client connection gets its own connections,
+    /// which keeps its requests in order and lets its long polls delay no other client.
+    /// - Parameter completion: not called if the client's connection closes first.
+    package func forward<Message: ResponseMessage>(
+        _ call: any ClientCall, for context: RequestContext, to broker: BrokerID, waitMs: Int32,
+        completion: @escaping (Result<Message, PeerFailure>) -> Void
+    ) {
+        loop.counters.forwardedRequests += 1
+        enqueue(call, for: context, to: broker, waitMs: waitMs) { [unowned loop] response in
+            let result: Result<Message, PeerFailure> = Self.decode(response)
+            if case .failure = result { loop.counters.forwardingErrors += 1 }
+            completion(result)
+        }
+    }
+
+    /// Sends a request only because its arrival ends the long poll before it.
+    package func interrupt(with call: any ClientCall, for context: RequestContext, at broker: BrokerID) {
+        enqueue(call, for: context, to: broker, waitMs: 0) { _ in }
+    }
+
+    @inline(never)
+    private func enqueue(
+        _ call: any ClientCall, for context: RequestContext, to broker: BrokerID, waitMs: Int32,
+        completion: @escaping Completion
+    ) {
+        guard let id = context.origin.connection, id.loop == loop.id else {
+            invariantFailed("only a connection's own loop forwards its requests")
+        }
+        forwardedTo[id.number, default: []].insert(broker)
+        let lane = PeerLane(broker: broker, client: id.number, purpose: .forwarding)
+        client.ask(completion, call, on: lane, by: deadline(waitMs), now: loop.now, forwarding: context)
+    }
+
+    private func deadline(_ waitMs: Int32) -> Instant {
+        loop.now.adding(milliseconds: Int64(max(0, waitMs)) + Self.responseMs)
+    }
+
+    private static func decode<Message: ResponseMessage>(_ result: Result<Response, PeerFailure>) -> Result<
+        Message, PeerFailure
+    > {
+        result.flatMap { response in
+            var at = response.bodyAt
+            do throws(WireError) {
+                return .success(try Message(response.frame.bytes, &at, version: response.version))
+            } catch {
+                return .failure(.unanswered("\(error)"))
+            }
+        }
+    }
+
+    // MARK: - Events
+
+    package var nextWake: Instant? { client.nextWake }
+
+    /// - Returns: nil if the connection is no longer needed.
+    package func dialed(_ token: UInt64, address: String) -> BrokerConnection? {
+        let connection = loop.makeConnection(listener: "", address: address, isOutbound: true)
+        // With a limit, two brokers could each wait for the other to read.
+        connection.outputMax = .max
+        return client.connected(token, connection, now: loop.now) ? connection : nil
+    }
+
+    package func dialFailed(_ token: UInt64, reason: String) {
+        client.dialFailed(token, reason, now: loop.now)
+    }
+
+    package func isAcceptable(frameLength: Int) -> Bool {
+        (4...max(EncodedResponse.bytesMax, 2 * loop.broker.config.socketRequestMaxBytes)).contains(
+            frameLength)
+    }
+
+    /// - Returns: the number of bytes consumed.
+    package func read(_ bytes: UnsafeRawBufferPointer, from connection: BrokerConnection) -> Int {
+        var consumed = 0
+        while !connection.isClosing, bytes.count - consumed >= 4 {
+            let length = Int(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: Int32.self)))
+            guard isAcceptable(frameLength: length) else {
+                loop.turn.close(connection)
+                break
+            }
+            guard bytes.count - consumed - 4 >= length else { break }
+            let frame = UnsafeRawBufferPointer(rebasing: bytes[consumed + 4..<consumed + 4 + length])
+            consumed += 4 + length
+            guard let matched = client.receive(frame.bytes, on: connection, now: loop.now) else { continue }
+            matched.question(
+                .success(Response(frame: frame, bodyAt: matched.bodyAt, version: matched.version)))
+        }
+        return consumed
+    }
+
+    package func closed(_ connection: BrokerConnection) {
+        if connection.client.isOutbound { return client.lost(connection, now: loop.now) }
+        for broker in forwardedTo.removeValue(forKey: connection.id)?.sorted() ?? [] {
+            client.close(PeerLane(broker: broker, client: connection.id, purpose: .forwarding))
+        }
+    }
+
+    package func advance() {
+        client.advance(to: loop.now)
+        if activeBrokers.topologyVersion != loop.topology.version { abandonFencedBrokers() }
+    }
+
+    /// A broker that lost power closes no connections, and a JoinGroup there has a deadline of minutes.
+    private func abandonFencedBrokers() {
+        let active = Set(loop.topology.image.brokers.values.filter { !$0.isFenced }.map(\.id))
+        let fenced = activeBrokers.ids.subtracting(active)
+        activeBrokers = (loop.topology.version, active)
+        for broker in fenced.sorted() {
+            for id in forwardedTo.keys.sorted() {
+                let lane = PeerLane(broker: broker, client: id, purpose: .forwarding)
+                client.abandon(lane, "the broker was fenced", now: loop.now)
+            }
+        }
+    }
+
+    /// Carries out the pending dials, sends and failures.
+    package func flush() {
+        while case let effects = client.takeEffects(), !effects.isEmpty {
+            for effect in effects {
+                switch effect {
+                case .touched(let connection): loop.turn.markDirty(connection)
+                case .failed(let completion, let failure): completion(.failure(failure))
+                case .dial(let token, let broker):
+                    if let address = loop.routes.address(of: broker) {
+                        loop.turn.emit(.dial(Dial(token: token, host: address.host, port: address.port)))
+                    } else {
+                        dialFailed(token, reason: PeerRoutes.advice("broker \(broker)"))
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+package import Loops
+import Messages
+package import Partitions
+import Vocabulary
+package import Wire
+
+/// Takes a data loop's requests from the frame to the handler: decode, authorize, route.
+package final class RequestDispatcher {
+    private let loop: LoopEnvironment
+    private let connections: ClientConnections
+    private let services: EndpointServices
+    private let local: LocalHandlers
+    /// By API key.
+    private var endpoints: [(any APIEndpoint)?] = []
+    private var inPlace: [any InPlaceHandler] = []
+
+    package init(loop: LoopEnvironment, connections: ClientConnections, peers: PeerConnections) {
+        self.loop = loop
+        self.connections = connections
+        let responder = Responder(turn: loop.turn, connections: connections)
+        services = EndpointServices(loop: loop, responder: responder, peers: peers)
+        local = LocalHandlers(responder: responder)
+    }
+
+    // MARK: - Registration
+
+    package func register<Handler: APIHandler>(_ handler: Handler) {
+        local.register(handler)
+        add(RoutingEndpoint<Handler>(handler: handler, home: loop.id, services))
+    }
+
+    /// For an API whose handler is on the control or quorum loop.
+    package func register<Handler: APIHandler>(_ type: Handler.Type, on home: LoopID) {
+        add(RoutingEndpoint<Handler>(handler: nil, home: home, services))
+    }
+
+    package func register<Handler: InPlaceHandler>(inPlace handler: Handler) {
+        inPlace.append(handler)
+        add(InPlaceEndpoint(handler, services))
+    }
+
+    private func add(_ endpoint: any APIEndpoint) {
+        let index = Int(endpoint.api.key)
+        while endpoints.count <= index { endpoints.append(nil) }
+        invariant(endpoints[index] == nil, "API \(index) has two handlers")
+        endpoints[index] = endpoint
+    }
+
+    private func endpoint(of apiKey: Int16) -> (any APIEndpoint)? {
+        endpoints.indices.contains(Int(apiKey)) ? endpoints[Int(apiKey)] : nil
+    }
+
+    // MARK: - Requests from connections
+
+    /// A malformed request closes the connection, as in Kafka: there is nothing to respond to.
+    func dispatch(_ frame: UnsafeMutableRawBufferPointer, from connection: BrokerConnection) {
+        do throws(WireError) {
+            try decode(frame, from: connection)
+        } catch {
+            connections.reject(
+                connection, "Closed a connection that sent a malformed request.",
+                [("reason", error.description)])
+        }
+    }
+
+    func flush() { for handler in inPlace { handler.flush() } }
+
+    private func decode(_ frame: UnsafeMutableRawBufferPointer, from connection: BrokerConnection)
+        throws(WireError)
+    {
+        var at = 0
+        let apiKey = try readInt16(frame.bytes, &at, "apiKey")
+        let version = try readInt16(frame.bytes, &at, "apiVersion")
+        let correlationID = try readInt32(frame.bytes, &at, "correlationId")
+        guard let endpoint = endpoint(of: apiKey) else {
+            return connections.reject(
+                connection, "Closed a connection that requested an unsupported API.",
+                [("api.key", "\(apiKey)")])
+        }
+        let isSupported = endpoint.api.versions.contains(version)
+        guard isSupported || apiKey == ApiKey.apiVersions.rawValue else {
+            return connections.reject(
+                connection, "Closed a connection that requested an unsupported API version.",
+                [("api.key", "\(apiKey)"), ("api.version", "\(version)")])
+        }
+        let client = connection.client
+        var clientID: String?
+        if isSupported {
+            let range = try readStringRange(frame.bytes, &at, flexible: false, "clientId")
+            clientID = range.map { client.clientID(from: UnsafeRawBufferPointer(rebasing: frame[$0])) }
+            if version >= endpoint.flexibleFrom { try skipTags(frame.bytes, &at) }
+        }
+        let sequence = connection.takeSequence()
+        let context = RequestContext(
+            apiKey: apiKey, version: version, correlationID: correlationID, clientID: clientID,
+            origin: client.origin, receivedAt: loop.turn.now.instant,
+            target: .connection(ConnectionID(loop: loop.id, number: connection.id), sequence: sequence))
+        guard isSupported else { return rejectVersion(of: endpoint.api, context) }
+        let body = UnsafeMutableRawBufferPointer(rebasing: frame[at...])
+        do throws(WireError) { try endpoint.receive(body, context, connection, sequence) } catch {
+            throw error.offset(by: at)
+        }
+    }
+
+    /// An unknown ApiVersions version gets a version 0 response with the supported range (KIP-511).
+    private func rejectVersion(of api: ServedAPI, _ context: RequestContext) {
+        var response = ApiVersionsResponse()
+        response.errorCode = ErrorCode.unsupportedVersion.rawValue
+        response.apiKeys = [ApiVersionsResponse.ApiVersion(api)]
+        var context = context
+        context.version = 0
+        services.responder.send(EncodedResponse(response, for: context), for: context)
+    }
+
+    // MARK: - Requests and responses from this broker
+
+    package func execute(_ request: RoutedRequest) { local.execute(request) }
+
+    package func deliver(_ response: EncodedResponse, for context: RequestContext) {
+        services.responder.send(response, for: context)
+    }
+
+    /// Sends a request of the broker's own to its handler in this broker. Neither the handler nor `completion`
+    /// runs before this returns.
+    /// - Parameter completion: receives nil if the response is too large.
+    package func call<Request: RequestMessage>(
+        _ request: Request, completion: @escaping (Request.Response?) -> Void
+    ) {
+        guard let endpoint = endpoint(of: Request.apiKey) else {
+            invariantFailed("no handler for \(Request.self)")
+        }
+        let version = endpoint.api.versions.upperBound
+        let apiKey = Request.apiKey
+        let target = LoopCallback<EncodedResponse>(on: loop.id) {
+            completion($0.decoded(apiKey: apiKey, version: version))
+        }
+        let context = RequestContext(
+            apiKey: apiKey, version: version, correlationID: 0, clientID: nil, origin: .local,
+            receivedAt: loop.turn.now.instant, target: .caller(target))
+        endpoint.post(request.encoded(version: version), context)
+    }
+}

@@ -1,0 +1,102 @@
+package import Loops
+import Messages
+import Partitions
+import Vocabulary
+
+/// Splits the bytes of client connections into frames, and decides when each request may begin.
+package final class RequestReader {
+    /// The limit for requests without records. Decoded, they take many times their size in memory.
+    private static let otherRequestBytesMax: Int = 16 << 20
+
+    private let loop: LoopEnvironment
+    private let connections: ClientConnections
+    private let dispatcher: RequestDispatcher
+    private let requestBytesMax: Int
+    private var shares: TurnShares = TurnShares()
+
+    package init(loop: LoopEnvironment, connections: ClientConnections, dispatcher: RequestDispatcher) {
+        self.loop = loop
+        self.connections = connections
+        self.dispatcher = dispatcher
+        requestBytesMax = loop.broker.config.socketRequestMaxBytes
+    }
+
+    package static func isAcceptable(frameLength: Int, max: Int) -> Bool {
+        frameLength >= 8 && frameLength <= max
+    }
+
+    /// Dispatches the complete frames at the start of `bytes`. Consecutive Produce requests are staged, and
+    /// appended with one write per partition.
+    /// - Returns: the number of bytes consumed.
+    package func read(_ bytes: UnsafeMutableRawBufferPointer, from connection: BrokerConnection) -> Int {
+        var consumed = 0
+        var needsMoreBytes: Bool
+        repeat {
+            needsMoreBytes = readFrames(bytes, &consumed, connection)
+            dispatcher.flush()
+            // Requests with acks=0 free their in-flight slots without a response that would wake the host.
+        } while !needsMoreBytes && connection.wantsRead
+        return consumed
+    }
+
+    package func beginTurn() { shares.beginTurn() }
+
+    /// Resumes a few of the connections that used up their share of a turn.
+    package func resumeDeferred() {
+        let (resumed, areOthersWaiting) = shares.resume()
+        for connection in resumed { loop.turn.markDirty(connection) }
+        if areOthersWaiting { loop.post(.data(.shareOut, to: loop.id)) }
+    }
+
+    /// - Returns: false if the connection may not be read further for now.
+    private func readFrames(
+        _ bytes: UnsafeMutableRawBufferPointer, _ consumed: inout Int, _ connection: BrokerConnection
+    ) -> Bool {
+        while connection.wantsRead {
+            let available = bytes.count - consumed - 4
+            guard available >= 0 else { return true }
+            let length = Int(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: Int32.self)))
+            guard accepts(length, max: requestBytesMax, connection), available >= 2 else { return true }
+            let apiKey = bytes.loadUnaligned(fromByteOffset: consumed + 4, as: Int16.self).bigEndian
+            let isProduce = apiKey == ApiKey.produce.rawValue
+            guard isProduce || accepts(length, max: Self.otherRequestBytesMax, connection),
+                available >= length
+            else { return true }
+            // This request must see the effects of the Produce requests before it.
+            if !isProduce { dispatcher.flush() }
+            if connection.isClosing { return true }
+            if !isProduce, !shares.allows(connection, isFollowed: available > length) {
+                if shares.wait(connection) { loop.post(.data(.shareOut, to: loop.id)) }
+                return false
+            }
+            let frame = UnsafeMutableRawBufferPointer(rebasing: bytes[consumed + 4..<consumed + 4 + length])
+            connection.client.delayedRequest?.nextRequestArrived(
+                apiKey: apiKey, frame: UnsafeRawBufferPointer(frame))
+            guard connection.mayBegin(overlapping: isProduce && mayOverlap(on: connection)) else {
+                return false
+            }
+            if isProduce { connection.client.produceTopologyVersion = loop.topology.version }
+            consumed += 4 + length
+            let queued = connection.output.byteCount
+            dispatcher.dispatch(frame, from: connection)
+            if !isProduce { shares.charge(connection, bytes: length + connection.output.byteCount - queued) }
+        }
+        return false
+    }
+
+    /// Produce requests overlap only while their partitions are routed the same way. After a metadata change, a
+    /// batch could reach the new leader before an earlier one has failed at the old leader, so the connection
+    /// first waits for its outstanding responses.
+    private func mayOverlap(on connection: BrokerConnection) -> Bool {
+        connection.client.produceTopologyVersion == loop.topology.version || !connection.hasRepliesOutstanding
+            || connection.bytesAtPeers == 0 && !loop.routes.forwards(for: connection.client.origin)
+    }
+
+    private func accepts(_ length: Int, max: Int, _ connection: BrokerConnection) -> Bool {
+        if Self.isAcceptable(frameLength: length, max: max) { return true }
+        connections.reject(
+            connection, "Closed a connection that sent an invalid request size.",
+            [("frame.bytes", "\(length)"), ("frame.bytes.max", "\(max)")])
+        return false
+    }
+}

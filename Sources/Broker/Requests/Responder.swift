@@ -1,0 +1,34 @@
+package import Loops
+import Partitions
+import Vocabulary
+
+/// The reply path of one loop. Takes a response to its target, wherever that is.
+package final class Responder {
+    private let turn: LoopTurn
+    private let connections: ClientConnections?
+
+    /// - Parameter connections: nil on the control and quorum loops.
+    package init(turn: LoopTurn, connections: ClientConnections? = nil) {
+        self.turn = turn
+        self.connections = connections
+    }
+
+    package func send(_ response: EncodedResponse, for context: RequestContext) {
+        switch context.target {
+        case .caller(let callback): turn.emit(.post(callback.mail(response)))
+        case .connection(let id, let sequence):
+            guard let connections, connections.loopID == id.loop else {
+                return turn.emit(.post(.data(.response(response, for: context), to: id.loop)))
+            }
+            guard let connection = connections[id] else { return connections.count(context, response.errors) }
+            guard !response.isTooLarge else {
+                return connections.reject(
+                    connection, "Closed a connection whose response would be too large.",
+                    [("api.key", "\(context.apiKey)"), ("answer.bytes.max", "\(EncodedResponse.bytesMax)")])
+            }
+            response.frame.withUnsafeBytes { connection.queue(for: sequence).append($0) }
+            connections.complete(
+                context, sequence, on: connection, bytes: response.frame.count, response.errors)
+        }
+    }
+}

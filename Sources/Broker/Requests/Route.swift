@@ -1,0 +1,176 @@
+package import Vocabulary
+package import Wire
+
+package enum Destination: Hashable, Comparable {
+    /// The loop that has the API's handler: the receiving data loop, the control loop or the quorum loop.
+    case here
+    /// Another data loop of this broker.
+    case loop(Int)
+    case broker(BrokerID)
+}
+
+/// What applies when a request goes to another broker.
+package struct Forwarding {
+    /// Reported when that broker does not respond. Clients must retry it.
+    let error: ErrorCode
+    /// How long that broker may hold the request.
+    let waitMs: Int32
+
+    /// A commit wait takes up to 5 s.
+    package static var toCoordinator: Forwarding { toCoordinator(waitMs: 5000) }
+
+    package static func toCoordinator(waitMs: Int32) -> Forwarding {
+        Forwarding(error: .coordinatorNotAvailable, waitMs: waitMs)
+    }
+
+    package static func toLeader(waitMs: Int32) -> Forwarding {
+        Forwarding(error: .notLeaderOrFollower, waitMs: waitMs)
+    }
+
+    package static var toBroker: Forwarding { Forwarding(error: .requestTimedOut, waitMs: 5000) }
+}
+
+/// Where a request runs: in one place, or in parts whose responses are merged.
+package struct Route<Request: RequestMessage> {
+    package typealias Response = Request.Response
+    /// Receives the parts' responses, and a function for the error response to the whole request.
+    typealias Merge = ([Response], _ failed: () -> Response) -> Response
+
+    enum Plan {
+        case rejected(ErrorCode)
+        case whole(Destination)
+        case split([(Destination, Request)], Merge)
+    }
+
+    private(set) var plan: Plan
+    let forwarding: Forwarding
+
+    package init(to destination: Destination, _ forwarding: Forwarding = .toBroker) {
+        plan = .whole(destination)
+        self.forwarding = forwarding
+    }
+
+    /// For a request whose destination cannot be determined.
+    package init(rejecting error: ErrorCode) {
+        plan = .rejected(error)
+        forwarding = .toBroker
+    }
+
+    /// Sends the given parts, and folds each later response into the first.
+    package init(
+        parts: [(Destination, Request)], _ forwarding: Forwarding,
+        combine: @escaping (inout Response, Response) -> Void
+    ) {
+        self.init(to: parts.first?.0 ?? .here, forwarding)
+        guard parts.count > 1 else { return }
+        plan = .split(parts) { responses, _ in responses.dropFirst().reduce(into: responses[0], combine) }
+    }
+
+    /// Splits a request that has one result per item. The merged results are in the order of the request.
+    /// - Parameters:
+    ///   - destinations: one for each item.
+    ///   - part: the request with only the items at these positions.
+    ///   - visitResults: walks a response's results in order. The handler's error response must have one per item.
+    package init<Result>(
+        items destinations: [Destination], _ forwarding: Forwarding, part: ([Int]) -> Request,
+        visitResults: @escaping (inout Response, (inout Result) -> Void) -> Void
+    ) {
+        self.init(to: destinations.first ?? .here, forwarding)
+        guard destinations.contains(where: { $0 != destinations[0] }) else { return }
+        let groups = Destination.positions(in: destinations)
+        plan = .split(groups.map { ($0.destination, part($0.positions)) }) { responses, failed in
+            var results = [Result?](repeating: nil, count: destinations.count)
+            for (group, var response) in zip(groups, responses) {
+                var found: [Result] = []
+                visitResults(&response) { found.append($0) }
+                guard found.count == group.positions.count else { continue }
+                for (position, result) in zip(group.positions, found) { results[position] = result }
+            }
+            var merged = failed()
+            var next = results.makeIterator()
+            visitResults(&merged) { if case let result?? = next.next() { $0 = result } }
+            return merged
+        }
+    }
+
+    /// Splits a request by the items of one list, such as groups or transactional ids.
+    package init<Item, Result>(
+        _ request: Request, items: WritableKeyPath<Request, [Item]>,
+        results: WritableKeyPath<Response, [Result]>,
+        _ forwarding: Forwarding, destination: (Item) -> Destination
+    ) {
+        let all = request[keyPath: items]
+        self.init(items: all.map(destination), forwarding) { positions in
+            var part = request
+            part[keyPath: items] = positions.map { all[$0] }
+            return part
+        } visitResults: { (response: inout Response, visit: (inout Result) -> Void) in
+            for index in response[keyPath: results].indices { visit(&response[keyPath: results][index]) }
+        }
+    }
+
+    /// Splits a request by the partitions of its topics.
+    package init<Topic, Partition, TopicResult, Result>(
+        _ request: Request, topics: WritableKeyPath<Request, [Topic]>,
+        _ partitions: WritableKeyPath<Topic, [Partition]>,
+        results: WritableKeyPath<Response, [TopicResult]>,
+        _ partitionResults: WritableKeyPath<TopicResult, [Result]>,
+        _ forwarding: Forwarding, destination: (Topic, Partition) -> Destination
+    ) {
+        let all = request[keyPath: topics]
+        var items: [(topic: Int, partition: Partition)] = []
+        for (index, topic) in all.enumerated() { items += topic[keyPath: partitions].map { (index, $0) } }
+        self.init(items: items.map { destination(all[$0.topic], $0.partition) }, forwarding) { positions in
+            var picked: [Topic] = []
+            var last = -1
+            for position in positions {
+                if items[position].topic != last {
+                    last = items[position].topic
+                    picked.append(all[last])
+                    picked[picked.count - 1][keyPath: partitions] = []
+                }
+                picked[picked.count - 1][keyPath: partitions].append(items[position].partition)
+            }
+            var part = request
+            part[keyPath: topics] = picked
+            return part
+        } visitResults: { (response: inout Response, visit: (inout Result) -> Void) in
+            for topic in response[keyPath: results].indices {
+                for index in response[keyPath: results][topic][keyPath: partitionResults].indices {
+                    visit(&response[keyPath: results][topic][keyPath: partitionResults][index])
+                }
+            }
+        }
+    }
+
+    /// Adjusts the merged response. Has no effect on a request that is not split.
+    package func afterMerge(_ adjust: @escaping (inout Response) -> Void) -> Route {
+        guard case .split(let parts, let merge) = plan else { return self }
+        var route = self
+        route.plan = .split(parts) { responses, failed in
+            var merged = merge(responses, failed)
+            adjust(&merged)
+            return merged
+        }
+        return route
+    }
+}
+
+extension Destination {
+    /// The distinct destinations in sorted order, each with the positions where it occurs.
+    package static func positions(in destinations: [Destination]) -> [(
+        destination: Destination, positions: [Int]
+    )] {
+        let groups = Dictionary(grouping: destinations.indices) { destinations[$0] }
+        return groups.keys.sorted().map { ($0, groups[$0]!) }
+    }
+}
+
+extension Array {
+    /// The first element for each name. A client that names a group a thousand times gets one result.
+    package func uniqued(by name: (Element) -> String) -> [Element] {
+        if count < 2 { return self }
+        var seen: Set<ExactText> = []
+        return filter { seen.insert(name($0).exact).inserted }
+    }
+}

@@ -1,0 +1,91 @@
+import HashTreeCollections
+package import Loops
+import Metadata
+package import Partitions
+package import Vocabulary
+
+/// The two coordinators, and how their keys map to partitions and their partitions to loops.
+package enum CoordinatorKind: Sendable {
+    case group, transaction
+
+    package var topic: String { self == .group ? TopicName.consumerOffsets : TopicName.transactionState }
+
+    /// Kafka's mapping, by Java's `String.hashCode`.
+    package static func partition(of key: String, count: Int32) -> Int32 {
+        var hash: Int32 = 0
+        for unit in key.utf16 { hash = hash &* 31 &+ Int32(unit) }
+        return hash == .min ? 0 : abs(hash) % max(1, count)
+    }
+
+    package static func loop(ofPartition index: Int32, loopCount: Int) -> LoopID {
+        LoopID(Int(index) % loopCount)
+    }
+}
+
+/// Finds the destinations for one request. Another broker is a destination only if the request's listener
+/// forwards and that broker is reachable. Otherwise the local handler reports the usual error.
+package struct Router {
+    private let loop: LoopEnvironment
+    package let context: RequestContext
+    private let forwards: Bool
+
+    init(loop: LoopEnvironment, context: RequestContext) {
+        self.loop = loop
+        self.context = context
+        forwards = loop.routes.forwards(for: context.origin)
+    }
+
+    package var version: Int16 { context.version }
+    package var topology: Topology { loop.topology }
+
+    /// The client could not choose its broker, and has not said which one it wanted.
+    package var isBrokerAmbiguous: Bool {
+        forwards && context.origin.intendedBroker == nil && loop.routes.isShared(context.origin.listener)
+    }
+
+    package func broker(_ id: BrokerID) -> Destination {
+        guard forwards, case .to(let id) = loop.routes.hop(to: id) else { return .here }
+        return .broker(id)
+    }
+
+    /// For a request about "this broker".
+    package var intendedBroker: Destination { context.origin.intendedBroker.map(broker) ?? .here }
+
+    package func leader(ofTopic name: String, partition index: Int32) -> Destination {
+        guard forwards, let id = loop.topology.image.topicIDs[name],
+            case .to(let leader) = loop.routes.hop(toLeaderOf: id, index)
+        else { return .here }
+        return .broker(leader)
+    }
+
+    package func coordinator(_ kind: CoordinatorKind, of key: String) -> Destination {
+        guard forwards || loop.loopCount > 1, let count = partitionCount(of: kind) else { return .here }
+        return coordinator(kind, partition: CoordinatorKind.partition(of: key, count: count))
+    }
+
+    package func coordinator(_ kind: CoordinatorKind, partition index: Int32) -> Destination {
+        let leader = leader(ofTopic: kind.topic, partition: index)
+        guard leader == .here, index >= 0 else { return leader }
+        return destination(CoordinatorKind.loop(ofPartition: index, loopCount: loop.loopCount))
+    }
+
+    /// For the listing APIs, which clients send to every broker. A client that cannot choose its broker gets
+    /// the whole cluster's list from each.
+    package func allCoordinators(_ kind: CoordinatorKind) -> [Destination] {
+        if intendedBroker != .here { return [intendedBroker] }
+        let count = partitionCount(of: kind) ?? 0
+        var all = (0..<max(1, min(Int(count), loop.loopCount))).map { destination(LoopID($0)) }
+        if isBrokerAmbiguous {
+            all += Set((0..<count).map { leader(ofTopic: kind.topic, partition: $0) }).subtracting([.here])
+                .sorted()
+        }
+        return all
+    }
+
+    private func destination(_ id: LoopID) -> Destination { id == loop.id ? .here : .loop(id.index) }
+
+    private func partitionCount(of kind: CoordinatorKind) -> Int32? {
+        loop.topology.topic(named: kind.topic).map { Int32($0.partitions.count) }
+            ?? loop.topology.image.topic(named: kind.topic)?.partitionCount
+    }
+}

@@ -1,0 +1,147 @@
+import CommitLog
+import HashTreeCollections
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Vocabulary
+
+/// The broker's registration and its controlled shutdown.
+struct BrokerLifecycle {
+    let loop: ControlEnvironment
+    let controller: ControllerClient
+
+    // MARK: - Start
+
+    /// A broker that is the whole quorum starts unfenced, because no other can rely on it too early.
+    @_optimize(none)
+    func register(_ opened: [OpenedDirectory], seed: UInt64) {
+        for directory in opened {
+            logFindings(of: directory, isClusterNew: opened[0].directory?.isNew != false)
+        }
+        let config = loop.broker.config
+        var random = SeededGenerator(seed: seed)
+        let registration = NewBroker(
+            id: loop.nodeID, clusterID: loop.broker.clusterID, incarnation: UUID128(using: &random),
+            endpoints: config.endpoints.map {
+                BrokerEndpoint(
+                    name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port), securityProtocol: 0)
+            },
+            rack: config.rack,
+            directories: opened.filter { $0.directory != nil }.map(\.disk.directoryID).sorted(),
+            features: FeatureRange.served, startsFenced: !config.quorum.isAlone,
+            stoppedCleanly: opened.allSatisfy(\.wasClean))
+        loop.post(.quorum(.request(.join(registration))))
+    }
+
+    @_optimize(none)
+    private func logFindings(of opened: OpenedDirectory, isClusterNew: Bool) {
+        let name: [(key: String, value: String)] = [("log.dir", opened.disk.disk.name)]
+        if let failure = opened.failure {
+            loop.log(
+                .critical, "A log directory failed and is offline until the broker is restarted.",
+                name + [("reason", failure)])
+        }
+        guard let directory = opened.directory else { return }
+        if directory.isNew, !isClusterNew {
+            loop.log(
+                .warning,
+                "Formatted an empty log directory. If a volume belongs there, stop the broker and mount it.",
+                name)
+        }
+        if let report = directory.journalReport {
+            let fields =
+                name + [
+                    ("bytes.read", "\(report.bytesRead)"), ("bytes.restored", "\(report.bytesRestored)"),
+                    ("damaged.writes", "\(report.damagedWrites)"),
+                ]
+            if report.damagedWrites == 0 {
+                loop.log(.info, "Replayed the journal of a log directory.", fields)
+            } else {
+                loop.log(
+                    .error,
+                    "A journal is corrupt; acknowledged records that had not reached the segment files may be lost.",
+                    fields)
+            }
+        }
+        for warning in directory.warnings {
+            loop.log(.warning, "A log directory needed repair.", name + [("reason", warning)])
+        }
+    }
+
+    func registrationRejected(_ error: MetadataError) {
+        if loop.phase == .registering {
+            return loop.turn.emit(.failed(StartError("The broker cannot be registered: \(error)")))
+        }
+        loop.log(
+            .critical, "Failed to re-register the broker; it serves no partitions to new clients.",
+            [("reason", "\(error)")])
+    }
+
+    /// A fenced broker leads nothing and is not in the Metadata response, so clients wait until it is unfenced.
+    func serveIfUnfenced() {
+        guard loop.phase == .fenced, loop.image.brokers[loop.nodeID]?.isFenced == false else { return }
+        loop.phase = .serving
+        loop.turn.emit(.up)
+    }
+
+    // MARK: - Shutdown
+
+    /// Moves leadership to other brokers while this one still responds, so that clients do not wait.
+    func handOverLeadership() {
+        let (quorum, own) = (loop.broker.quorum, loop.nodeID)
+        guard loop.phase == .serving,
+            loop.image.partitions.contains(where: { $1.leader == own && $1.isr.count > 1 })
+        else {
+            return quorum.handedOver()
+        }
+        controller.submit(.startBrokerShutdown(own, epoch: loop.brokerEpoch)) { _ in quorum.handedOver() }
+    }
+
+    /// Blocks. A directory gets its clean-shutdown marker only if all its logs were closed.
+    func closeLogs() {
+        var closed:
+            [(logs: [(partition: TopicPartition, topicID: TopicID, marks: LogMarks)], isClean: Bool)] = []
+        for (index, entry) in loop.directories.enumerated() {
+            // Logs that were never opened still need the recovery that they needed at the start.
+            closed.append(([], loop.phase != .registering || entry.directory?.wasClean == true))
+            for partition in loop.upkeep.partitions(in: index) {
+                let (loops, log) = partition.shutDown()
+                loop.wake(loops, for: partition)
+                guard let log else { continue }
+                if close(log, of: partition) {
+                    closed[index].logs.append(
+                        (
+                            partition.id, partition.topicID,
+                            LogMarks(log, highWatermark: partition.highWatermark)
+                        ))
+                } else {
+                    closed[index].isClean = false
+                }
+            }
+        }
+        loop.post(.quorum(.request(.leave)))
+        for (entry, (logs, isClean)) in zip(loop.directories, closed) {
+            guard let directory = entry.directory, !entry.isOffline else { continue }
+            do throws(DiskError) {
+                try directory.checkpoints.close(logs)
+                if isClean { try directory.markClean() }
+            } catch {
+                loop.log(
+                    .error, "Failed to record the clean shutdown.",
+                    [("log.dir", directory.disk.name), ("reason", "\(error)")])
+            }
+        }
+    }
+
+    private func close(_ log: Log, of partition: Partition) -> Bool {
+        if partition.disk.standing == .offline { return false }
+        do throws(LogError) { try log.close() } catch {
+            loop.log(
+                .error, "Failed to close a log cleanly; the next start recovers it.",
+                partition.id.logFields + [("reason", "\(error)")])
+            return false
+        }
+        return true
+    }
+}

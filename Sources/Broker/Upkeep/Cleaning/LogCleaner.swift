@@ -1,0 +1,114 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Vocabulary
+
+/// Compacts this broker's logs in the work pool, one at a time.
+final class LogCleaner {
+    private static let blockedWarningsMax: Int = 20
+
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let disks: DiskMonitor
+    private let mover: LogMover
+    private let scrubber: LogScrubber
+    private var schedule: CleanerSchedule = CleanerSchedule()
+
+    init(
+        loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor, mover: LogMover,
+        scrubber: LogScrubber
+    ) {
+        self.loop = loop
+        self.topics = topics
+        self.disks = disks
+        self.mover = mover
+        self.scrubber = scrubber
+    }
+
+    var blockedCount: Int { schedule.blockedCount }
+
+    func logOpened(_ partition: Partition) { schedule.opened(partition) }
+    func configChanged() { schedule.endPause(at: loop.now) }
+
+    func startIfDue() {
+        let cleaning: LogCleaning
+        switch schedule.nextTask(at: loop.now) {
+        case nil: return
+        case .resume(let paused):
+            paused.settings = settings
+            cleaning = paused
+        case .compact(let candidate):
+            cleaning = LogCleaning(compacting: candidate, settings, now: loop.turn.now)
+        case .survey:
+            let candidates = candidates()
+            if candidates.isEmpty { return schedule.skipSurvey() }
+            cleaning = LogCleaning(surveying: candidates, settings, now: loop.turn.now)
+        }
+        loop.work.run(cleaning) { [unowned self] in finish(cleaning) }
+    }
+
+    @_optimize(none)
+    private var settings: LogCleaning.Settings {
+        let configs = loop.configs
+        return LogCleaning.Settings(
+            isEnabled: configs.isOn(ofBroker: "log.cleaner.enable"),
+            bytesMax: Int(
+                clamping: configs.integer(ofBroker: "log.cleaner.dedupe.buffer.size", else: 128 << 20)),
+            bytesPerSecond: configs.text(ofBroker: "log.cleaner.io.max.bytes.per.second").flatMap {
+                Double($0)
+            } ?? .infinity,
+            absenceMaxMs: configs.integer(ofBroker: "log.cleaner.replica.absence.max.ms", else: 604_800_000),
+            fencedBrokers: Set(loop.image.brokersByID.filter(\.isFenced).map(\.id)),
+            storesRemovals: loop.image.metadataVersion >= .coordinatedCompaction)
+    }
+
+    private func candidates() -> [LogCleaning.Candidate] {
+        let compacted = topics.all.values.filter { $0.config.log.cleanupCompact }.sorted { $0.id < $1.id }
+            .flatMap { $0.partitions.compactMap { $0 } }
+        return (compacted + schedule.onceCompacted(besides: compacted)).compactMap { partition in
+            // Compaction would restart a move to another log directory.
+            guard partition.offlineReason == nil, !schedule.isQuarantined(partition.key),
+                !mover.isMoving(partition),
+                let index = loop.directories.index(of: partition.disk)
+            else { return nil }
+            return loop.directories[index].checkpoints.map { (partition, $0) }
+        }
+    }
+
+    @_optimize(none)
+    private func finish(_ cleaning: LogCleaning) {
+        if cleaning.pauseMs > 0 { return schedule.pause(cleaning, at: loop.now) }
+        for partition in cleaning.blocked.filter({ !schedule.wasBlocked($0.key) && $0.isLed }).prefix(
+            Self.blockedWarningsMax)
+        {
+            guard let state = loop.image.partition(partition.topicID, partition.id.partition) else {
+                continue
+            }
+            let awaited = state.replicas.filter { !state.isr.contains($0) }.map(\.description).joined(
+                separator: ",")
+            loop.log(
+                .warning, "Expired tombstones or transaction markers wait for replicas outside the ISR.",
+                partition.id.logFields + [("replicas", awaited)])
+        }
+        let backoffMs = loop.configs.integer(ofBroker: "log.cleaner.backoff.ms", else: 15_000)
+        schedule.ended(cleaning, backoffMs: backoffMs, at: loop.now)
+        for sync in cleaning.syncs { loop.turn.emit(.sync(sync)) }
+        if let (partition, error) = cleaning.failure {
+            if error != .stale { failed(partition, error, backoffMs: backoffMs) }
+        } else if let (partition, before, after) = cleaning.outcome {
+            loop.log(
+                .info, "Compacted a log.",
+                partition.id.logFields + [("bytes.before", "\(before)"), ("bytes.after", "\(after)")])
+        }
+        if schedule.hasQueue { startIfDue() }
+    }
+
+    private func failed(_ partition: Partition, _ error: LogError, backoffMs: Int64) {
+        schedule.quarantine(partition.key, after: error, backoffMs: backoffMs, at: loop.now)
+        if case .corrupted(_, let offset, _, _) = error { scrubber.suspect(partition, from: offset) }
+        loop.log(.warning, "A log could not be compacted.", partition.id.logFields + [("reason", "\(error)")])
+        if case .disk(let error) = error, error.concernsWholeDisk { disks.failed(partition.disk, error) }
+    }
+}

@@ -1,0 +1,84 @@
+package import Loops
+package import Metadata
+import Partitions
+package import Vocabulary
+
+/// What all parts of the control loop share. Only `ControlLoop` and `BrokerLifecycle` change it.
+///
+/// It outlives the parts, so the closures that they leave with it capture them as `unowned`.
+package final class ControlEnvironment {
+    enum Phase {
+        /// The broker waits for its registration, and has opened no logs.
+        case registering
+        /// The logs are open, but the broker is still fenced.
+        case fenced
+        case serving
+    }
+
+    package let broker: Broker
+    package let nodeID: BrokerID
+    package let turn: LoopTurn
+    let work: BackgroundWork
+    let directories: LogDirectories
+    /// The local replicas, and when each is due for maintenance.
+    let upkeep: Upkeep
+    /// The committed metadata that this broker has received.
+    package internal(set) var image: ClusterImage = ClusterImage()
+    /// The offset after the image's last record.
+    var imageOffset: Offset = 0
+    var brokerEpoch: Int64 = -1
+    var phase: Phase = .registering
+    package internal(set) var isStopped: Bool = false
+    private(set) var configs: TopicConfigs
+
+    init(broker: Broker, directories: [OpenedDirectory], now: Moment) {
+        self.broker = broker
+        nodeID = broker.config.nodeID
+        turn = LoopTurn(now: now)
+        work = BackgroundWork(loop: .control, turn: turn)
+        self.directories = LogDirectories(directories)
+        configs = TopicConfigs(
+            EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties))
+        upkeep = Upkeep(directories: directories.count, configs, now: now)
+    }
+
+    package var now: Instant { turn.now.instant }
+
+    package var effectiveConfigs: EffectiveConfigs {
+        EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties)
+    }
+
+    /// Applies the image's broker configuration.
+    func reconfigure() {
+        configs = TopicConfigs(effectiveConfigs)
+        upkeep.configure(configs, now: turn.now)
+        let throttles = broker.throttles
+        throttles.leader.limit(to: configs.integer(ofBroker: "leader.replication.throttled.rate", else: .max))
+        throttles.follower.limit(
+            to: configs.integer(ofBroker: "follower.replication.throttled.rate", else: .max))
+        throttles.logDirectories.limit(
+            to: configs.integer(ofBroker: "replica.alter.log.dirs.io.max.bytes.per.second", else: .max))
+        directories.cordon(configs.list(ofBroker: "cordoned.log.dirs"))
+    }
+
+    @inline(never)
+    func post(_ mail: Mail) { turn.emit(.post(mail)) }
+
+    @inline(never)
+    package func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = [])
+    {
+        turn.log(level, message, fields)
+    }
+
+    /// - Parameter loops: the mask that a method of `Partition` returned.
+    func wake(_ loops: UInt64, for partition: Partition) {
+        var rest = loops
+        while rest != 0 {
+            let index = rest.trailingZeroBitCount
+            rest &= rest - 1
+            invariant(
+                index < broker.config.dataLoops, "unknown data loop \(index) is waiting for \(partition.id)")
+            post(.data(.advanced([partition]), to: LoopID(index)))
+        }
+    }
+}

@@ -1,0 +1,92 @@
+package import CommitLog
+import Metadata
+package import Partitions
+import Ports
+import Vocabulary
+
+/// A log directory as a start finds it.
+package struct OpenedDirectory: Sendable {
+    package let disk: BrokerDisk
+    /// Nil when it could not be opened.
+    package let directory: LogDirectory?
+    package let failure: String?
+    var wasClean: Bool { directory?.wasClean ?? false }
+
+    package init(disk: BrokerDisk, directory: LogDirectory?, failure: String?) {
+        self.disk = disk
+        self.directory = directory
+        self.failure = failure
+    }
+}
+
+/// The log directories of this broker, in the order of `log.dirs`, and how many partitions lie in each.
+final class LogDirectories: RandomAccessCollection {
+    struct Entry {
+        let disk: BrokerDisk
+        /// Nil when it could not be opened.
+        let directory: LogDirectory?
+        var partitionCount = 0
+        /// The result of the last periodic check.
+        var space: DiskSpace?
+        /// Gets no new replicas (KIP-1066).
+        fileprivate(set) var isCordoned = false
+        var pace = DiskPace()
+
+        var isOffline: Bool { disk.standing == .offline }
+        /// What outlives a crash of the logs that lie there; nil where nothing can be written any more.
+        var checkpoints: Checkpoints? { isOffline ? nil : directory?.checkpoints }
+    }
+
+    private var entries: [Entry]
+
+    init(_ opened: [OpenedDirectory]) {
+        entries = opened.map { Entry(disk: $0.disk, directory: $0.directory) }
+    }
+
+    var startIndex: Int { 0 }
+    var endIndex: Int { entries.count }
+    subscript(index: Int) -> Entry {
+        get { entries[index] }
+        set { entries[index] = newValue }
+    }
+
+    func index(of disk: BrokerDisk) -> Int? { entries.firstIndex { $0.disk === disk } }
+
+    /// - Parameter names: as `cordoned.log.dirs` has them.
+    func cordon(_ names: [String]) {
+        for index in entries.indices { entries[index].isCordoned = names.contains("*") || names.contains(entries[index].disk.disk.name) }
+    }
+
+    /// The directory by its id; for one not chosen yet that with the fewest partitions among those that may be written.
+    ///
+    /// - Parameter isElsewhereToo: other brokers have the partition: then one whose directory is gone for good begins anew in another.
+    /// - Parameter isStalled: such a disk, like a slow one, is avoided if there is a choice.
+    func choose(for place: UUID128?, isElsewhereToo: Bool = false, isStalled: (BrokerDisk) -> Bool = { _ in false }) -> Int? {
+        if let place, place != ReplicaDirectory.unassigned, place != ReplicaDirectory.migrating {
+            if let index = entries.firstIndex(where: { $0.disk.directoryID == place && !$0.isOffline }) { return index }
+            // It may be on one that cannot be opened now.
+            if !isElsewhereToo || entries.contains(where: \.isOffline) { return nil }
+        }
+        func best(_ isAllowed: (Entry) -> Bool) -> Int? {
+            entries.indices.filter { isAllowed(entries[$0]) }.min { entries[$0].partitionCount < entries[$1].partitionCount }
+        }
+        let hasRoom = { (entry: Entry) in entry.disk.standing == .open || entry.disk.standing == .throttled }
+        if let index = best({ hasRoom($0) && !$0.isCordoned && !$0.pace.isSlow && !isStalled($0.disk) }) { return index }
+        return best { hasRoom($0) && !$0.isCordoned } ?? best(hasRoom) ?? best { !$0.isOffline }
+    }
+}
+
+/// How much must be free on a disk. Source: `log.dir.min.free.bytes`, `log.dir.throttle.free.bytes`.
+struct SpaceLimits {
+    let minFree: Int64
+    let throttleFree: Int64
+
+    /// Down at the thresholds, up again a tenth above them, so that it does not flicker.
+    func standing(available: Int64, was: BrokerDisk.Standing) -> BrokerDisk.Standing {
+        func margin(_ bytes: Int64) -> Int64 { min(bytes, .max / 2) + min(bytes, .max / 2) / 10 }
+        if available < (was == .full ? margin(minFree) : minFree) { return .full }
+        let wasLow = was == .full || was == .throttled
+        if available < (wasLow ? margin(throttleFree) : throttleFree) { return .throttled }
+        return .open
+    }
+}

@@ -1,0 +1,53 @@
+import CommitLog
+import Partitions
+import Ports
+package import Vocabulary
+
+/// Lists the replicas in each log directory.
+package struct LogDirectoryInventory {
+    package struct Directory {
+        package let path: String
+        package let isOffline: Bool
+        package let isCordoned: Bool
+        /// -1 if unknown.
+        package let totalBytes: Int64
+        package let usableBytes: Int64
+        /// By name.
+        package let topics: [(name: String, partitions: [(index: Int32, bytes: Int64)])]
+        /// The replica that is being copied into this directory, and how many offsets the copy lacks.
+        package let incoming: (id: TopicPartition, lag: Int64)?
+    }
+
+    let loop: ControlEnvironment
+    let topics: HostedTopics
+    let mover: LogMover
+
+    /// - Parameter wanted: the partitions by topic name. Nil: all.
+    package func describe(_ wanted: [ExactText: Set<Int32>]?) -> [Directory] {
+        func isWanted(_ id: TopicPartition) -> Bool {
+            wanted.map { $0[id.topic.exact]?.contains(id.partition) ?? false } ?? true
+        }
+        let listed = topics.all.values.filter { wanted == nil || wanted?[$0.name.exact] != nil }.sorted {
+            $0.name < $1.name
+        }
+        return loop.directories.enumerated().map { index, entry in
+            var found: [(name: String, partitions: [(index: Int32, bytes: Int64)])] = []
+            for topic in listed {
+                var sizes: [(index: Int32, bytes: Int64)] = []
+                for case let partition? in topic.partitions
+                where partition.disk === entry.disk && isWanted(partition.id) {
+                    if let bytes = partition.reader?.byteCount {
+                        sizes.append((partition.id.partition, bytes))
+                    }
+                }
+                if !sizes.isEmpty { found.append((topic.name, sizes)) }
+            }
+            let move = mover.current.flatMap { $0.index == index && isWanted($0.partition.id) ? $0 : nil }
+            return Directory(
+                path: entry.disk.disk.name, isOffline: entry.isOffline, isCordoned: entry.isCordoned,
+                totalBytes: entry.space?.total ?? -1, usableBytes: entry.space?.available ?? -1,
+                topics: found,
+                incoming: move.map { ($0.partition.id, $0.lag) })
+        }
+    }
+}

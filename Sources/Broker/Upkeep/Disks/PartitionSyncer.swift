@@ -1,0 +1,112 @@
+import CommitLog
+import Journal
+import Loops
+import Partitions
+import Ports
+import Synchronization
+import Vocabulary
+
+/// The control loop's fsyncs: those of single partitions, and the rounds that free space in a journal.
+final class PartitionSyncer {
+    private let loop: ControlEnvironment
+    private let disks: DiskMonitor
+    private var queue: PartitionSyncQueue = PartitionSyncQueue()
+    /// Journal rounds that wait for fsyncs.
+    private var rounds: [JournalSettling] = []
+
+    init(loop: ControlEnvironment, disks: DiskMonitor) {
+        self.loop = loop
+        self.disks = disks
+    }
+
+    var retryAt: Instant? { queue.retryAt }
+
+    /// Begins or completes an fsync of the partition, in the work pool.
+    func sync(_ partition: Partition, _ step: Partition.SyncStep = .begin) {
+        guard let index = loop.directories.index(of: partition.disk) else {
+            invariantFailed("\(partition.id) has no log directory")
+        }
+        queue.add((partition, step), directory: index)
+    }
+
+    func advance() {
+        for work in queue.takeReady(at: loop.now) { loop.work.run(work) { [unowned self] in finish(work) } }
+    }
+
+    /// - Parameter outcomes: empty if a data loop has completed an fsync that a journal round may wait for.
+    func synced(_ outcomes: [SyncOutcome]) {
+        for outcome in outcomes {
+            switch outcome.owner {
+            case .journal(let disk, let ticket):
+                if let error = outcome.error {
+                    disks.failed(disk, error)
+                } else {
+                    _ = disk.journal?.ended(ticket)
+                }
+            case .partition(let partition, let begun):
+                if let error = outcome.error {
+                    disks.failed(partition.disk, error)
+                } else {
+                    sync(partition, .complete(begun))
+                }
+            case .metadataLog, .snapshot, .journalGrowth:
+                invariantFailed("another loop's fsync was misrouted to the control loop")
+            }
+        }
+        resumeJournalRounds()
+    }
+
+    private func finish(_ work: PartitionSyncWork) {
+        queue.ended(work, at: loop.now)
+        for (partition, synced) in work.results {
+            if let error = synced.diskError { disks.failed(partition.disk, error) }
+            if let next = synced.sync { loop.turn.emit(.sync(next)) }
+            loop.wake(synced.wake, for: partition)
+        }
+        resumeJournalRounds()
+    }
+
+    // MARK: - Journal rounds
+
+    /// Fsyncs the partitions that have records in the disk's journal, and then releases that part of it.
+    func freeJournalSpace(on disk: BrokerDisk) {
+        guard let index = loop.directories.index(of: disk), let journal = disk.journal,
+            !loop.directories[index].isOffline
+        else { return }
+        // In this order, a concurrent append is either after the mark or in the list.
+        let mark = journal.mark()
+        let partitions = disk.unsettled.take().compactMap { loop.upkeep.partition($0) }
+        disk.isSettling.store(true, ordering: .relaxed)
+        run(JournalSettling(disk, journal, mark: mark, partitions, loop.directories[index].checkpoints))
+    }
+
+    func resumeJournalRounds() {
+        if rounds.isEmpty { return }
+        rounds.removeAll { round in
+            if round.disk.standing == .offline { return true }
+            guard round.isSynced() else { return false }
+            run(round)
+            return true
+        }
+    }
+
+    private func run(_ round: JournalSettling) { loop.work.run(round) { [unowned self] in finish(round) } }
+
+    private func finish(_ round: JournalSettling) {
+        if let error = round.failure { return disks.failed(round.disk, error) }
+        // The segment files may be incomplete, so the next start needs the whole journal.
+        if round.disk.standing == .offline { return }
+        guard round.isDone else {
+            for sync in round.takeSyncs() { loop.turn.emit(.sync(sync)) }
+            rounds.append(round)
+            return resumeJournalRounds()
+        }
+        round.disk.isSettling.store(false, ordering: .relaxed)
+        guard let (write, ticket) = round.journal.release(round.mark) else { return }
+        loop.turn.emit(
+            .sync(
+                SyncRequest(
+                    disk: round.journal.disk, write: write, owner: .journal(round.disk, ticket),
+                    loop: .control)))
+    }
+}

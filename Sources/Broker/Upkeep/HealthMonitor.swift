@@ -1,0 +1,105 @@
+import HashTreeCollections
+import Loops
+import Metadata
+import Partitions
+import Vocabulary
+
+/// Derives the cluster's health metrics from the metadata, and logs the changes that an operator must know.
+final class HealthMonitor {
+    private let loop: ControlEnvironment
+    /// The partition counts, as of a metadata offset.
+    private var counted: (offset: Offset, health: ClusterHealth) = (-1, ClusterHealth())
+    private var unreachable: [BrokerID] = []
+    private(set) var changes: PartitionChanges = PartitionChanges()
+
+    init(loop: ControlEnvironment) { self.loop = loop }
+
+    /// As of the last `measure`.
+    var hasUnderReplicatedPartitions: Bool { counted.health.underReplicated > 0 }
+
+    /// Scans the partitions only if the metadata has changed.
+    func measure() -> ClusterHealth {
+        let image = loop.image
+        // Readiness latches even if nothing polls /ready.
+        if loop.phase == .serving { loop.broker.readiness.update(image, now: loop.now) }
+        if counted.offset != loop.imageOffset { counted = (loop.imageOffset, countPartitions(in: image)) }
+        var health = counted.health
+        health.activeBrokers = image.brokers.values.count { $0.isActive }
+        health.fencedBrokers = image.brokers.count - health.activeBrokers
+        let controller = loop.broker.topology.current().controller
+        (health.isController, health.hasController) = (controller == loop.nodeID, controller != .none)
+        return health
+    }
+
+    private func countPartitions(in image: ClusterImage) -> ClusterHealth {
+        var health = ClusterHealth()
+        var inSyncMins: [TopicID: Int] = [:]
+        for (key, state) in image.partitions {
+            health.count(state)
+            if state.isr.count >= state.replicas.count { continue }
+            let inSyncMin =
+                inSyncMins[key.topic]
+                ?? loop.configs.config(of: image.topics[key.topic]?.name ?? "", in: image).minInSyncReplicas
+            inSyncMins[key.topic] = inSyncMin
+            if state.isr.count < min(state.requiredInSync(inSyncMin), state.replicas.count) {
+                health.underMinISR += 1
+            }
+        }
+        return health
+    }
+
+    /// Must be called before the image includes the records.
+    func countChanges(_ records: [MetadataRecord]) {
+        for case .partitionChanged(let key, let change) in records {
+            if let leader = change.leader, leader != .none { changes.elections += 1 }
+            if change.isUncleanElection { changes.uncleanElections += 1 }
+            guard let isr = change.isr, let before = loop.image.partitions[key]?.isr else { continue }
+            if isr.count < before.count { changes.isrShrinks += 1 }
+            if isr.count > before.count { changes.isrExpands += 1 }
+        }
+    }
+
+    /// Must be called after the image includes the records.
+    func logBrokerChanges(_ records: [MetadataRecord]) {
+        for record in records {
+            switch record {
+            case .brokerRegistered, .brokerUnregistered: checkRoutes()
+            case .brokerFenced(let id, _) where id != loop.nodeID: logFencing(of: id)
+            case .brokerUnfenced(let id, _) where id != loop.nodeID:
+                loop.log(.info, "A broker has joined the cluster.", [("broker.id", "\(id)")])
+            default: break
+            }
+        }
+    }
+
+    private func logFencing(of id: BrokerID) {
+        var affected = ClusterHealth()
+        for state in loop.image.partitions.values where state.replicas.contains(id) { affected.count(state) }
+        loop.log(
+            .warning, "A broker was fenced because it stopped or is unreachable.",
+            [
+                ("broker.id", "\(id)"), ("partitions.without.leader", "\(affected.leaderless)"),
+                ("partitions.under.replicated", "\(affected.underReplicated)"),
+            ])
+    }
+
+    /// Called at the start, and whenever a broker registers.
+    @_optimize(none)
+    func checkRoutes() {
+        let brokers = PeerRoutes(loop.image, loop.broker.config).unreachable()
+        defer { unreachable = brokers }
+        if brokers.isEmpty || brokers == unreachable { return }
+        let names = brokers.map(\.description).joined(separator: ",")
+        loop.log(
+            .error, "Several brokers advertise the same address and cannot forward requests to each other.",
+            [("broker.ids", names), ("reason", PeerRoutes.advice("brokers \(names)"))])
+    }
+}
+
+extension ClusterHealth {
+    fileprivate mutating func count(_ state: PartitionState) {
+        if state.leader == .none { leaderless += 1 }
+        if state.isMoving { moving += 1 }
+        if state.isr.count < state.replicas.count { underReplicated += 1 }
+    }
+}

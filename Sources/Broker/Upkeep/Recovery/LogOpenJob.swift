@@ -1,0 +1,78 @@
+import CommitLog
+import Metadata
+import Partitions
+import Ports
+import Synchronization
+import Vocabulary
+
+/// Calls `body` once for each index below `count`, on any number of threads, and returns when all are done.
+package typealias ParallelFor = (_ count: Int, _ body: @escaping @Sendable (Int) -> Void) -> Void
+
+/// One partition to open or create at the start. Runs on a recovery thread.
+struct LogOpenJob: Sendable {
+    let id: TopicPartition
+    let topicID: TopicID
+    let state: PartitionState
+    let config: TopicConfig
+    /// Nil if this broker has no replica, or its log directory is missing.
+    let directory: Int?
+    let exists: Bool
+    /// This broker has a replica.
+    let isHere: Bool
+    let recovery: RecoveryStart
+    let disk: any Disk
+    let checkpoints: Checkpoints?
+    /// From the checkpoint. Nil if the partition's directory never became durable.
+    var highWatermark: Offset?
+    /// Its log directory was wiped or restored.
+    var isRolledBack: Bool = false
+
+    var key: TopicIDPartition { TopicIDPartition(topic: topicID, partition: id.partition) }
+    var wasInPlace: Bool { highWatermark != nil }
+
+    func run(now: Timestamp) -> OpenedLog {
+        guard exists else {
+            return (wasInPlace || isRolledBack) && state.replicas.count > 1 ? .vanished : create(now: now)
+        }
+        do throws(LogError) {
+            let (log, report) = try Log.open(
+                disk: disk, checkpoints: checkpoints, topicPartition: id, topicID: topicID,
+                config: config.log, start: recovery, now: now)
+            return .log(log, report)
+        } catch {
+            return .failed(error)
+        }
+    }
+
+    func create(now: Timestamp) -> OpenedLog {
+        do throws(LogError) {
+            return .log(
+                try Log.create(
+                    disk: disk, checkpoints: checkpoints, topicPartition: id, topicID: topicID,
+                    config: config.log, now: now), nil)
+        } catch {
+            return .failed(error)
+        }
+    }
+}
+
+enum OpenedLog: Sendable {
+    /// Without a report, the log is new.
+    case log(Log, RecoveryReport?)
+    case failed(LogError)
+    /// The log existed, and is gone. Other replicas may have its records.
+    case vanished
+}
+
+/// The jobs' results, which the recovery threads fill in.
+final class OpenedLogs: Sendable {
+    private let values: Mutex<[OpenedLog?]>
+
+    init(count: Int) { values = Mutex(Array(repeating: nil, count: count)) }
+
+    func set(_ index: Int, _ value: OpenedLog) { values.withLock { $0[index] = value } }
+    func log(_ index: Int) -> Log? {
+        values.withLock { if case .log(let log, _)? = $0[index] { log } else { nil } }
+    }
+    func take(_ index: Int) -> OpenedLog? { values.withLock { $0[index].take() } }
+}

@@ -1,0 +1,218 @@
+import CommitLog
+import HashTreeCollections
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Vocabulary
+
+/// A replica that may lack records that it has acknowledged.
+struct UnsoundReplica: Equatable {
+    let key: TopicIDPartition
+    /// Where it starts again. Nil: its log is unusable.
+    let directory: UUID128?
+    /// Its log is created only after the controller knows of the loss. Otherwise a crash in between would leave
+    /// an empty log that looks intact.
+    var hasVanished: Bool = false
+}
+
+/// Tracks the local replicas that have lost records, and reports them, so that the controller elects others
+/// until these have caught up.
+final class LostReplicas {
+    private static let warningsMax: Int = 20
+
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let controller: ControllerClient
+    private let provisioner: LogProvisioner
+    private let mover: LogMover
+    /// Until the controller has committed the loss.
+    private var unreported: [UnsoundReplica] = []
+    /// Re-created once another broker leads.
+    private var corrupt: Set<TopicIDPartition> = []
+    /// Their log directory was missing at the start.
+    private var withoutDirectory: Set<TopicIDPartition> = []
+    private var reporter: LogReporter
+
+    init(
+        loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient,
+        provisioner: LogProvisioner, mover: LogMover
+    ) {
+        self.loop = loop
+        self.topics = topics
+        self.controller = controller
+        self.provisioner = provisioner
+        self.mover = mover
+        reporter = LogReporter(broker: loop.nodeID)
+    }
+
+    func isCorrupt(_ key: TopicIDPartition) -> Bool { corrupt.contains(key) }
+    func takeCorrupt(_ key: TopicIDPartition) -> Bool { corrupt.remove(key) != nil }
+    func takeWithoutDirectory(_ key: TopicIDPartition) -> Bool { withoutDirectory.remove(key) != nil }
+
+    // MARK: - At the start
+
+    /// Nil if the log is intact, or if there is no other replica to restore it from.
+    func flaw(of job: LogOpenJob, _ outcome: OpenedLog?) -> UnsoundReplica? {
+        guard job.isHere, job.state.replicas.count > 1, let index = job.directory else { return nil }
+        let restarting = UnsoundReplica(key: job.key, directory: loop.directories[index].disk.directoryID)
+        // A corrupt journal may have held acknowledged records that are in no segment.
+        let isSuspect = job.isRolledBack || loop.directories[index].directory?.hasUnreportedLoss == true
+        switch outcome {
+        case .vanished:
+            return UnsoundReplica(key: job.key, directory: restarting.directory, hasVanished: true)
+        case .log(let log, _):
+            if job.isRolledBack { return restarting }
+            // With write caching, a power loss shortens all replicas. The controller knows of the unclean shutdown.
+            if job.config.writeCaching { return nil }
+            return log.endOffset < job.highWatermark ?? 0 || isSuspect ? restarting : nil
+        // The log is opened again when the shortage ends.
+        case .failed(.disk(let error)) where error.isResourceShortage: return isSuspect ? restarting : nil
+        // A leftover of an earlier topic with this name is replaced by a new log.
+        case .failed(.inconsistentTopicID): return job.wasInPlace || isSuspect ? restarting : nil
+        case .failed, nil: return UnsoundReplica(key: job.key, directory: nil)
+        }
+    }
+
+    func logOpened(_ job: LogOpenJob, _ outcome: OpenedLog?) {
+        guard let index = job.directory else { return }
+        let flaw = flaw(of: job, outcome)
+        if let flaw {
+            unreported.append(flaw)
+            if case .failed(.corrupted) = outcome { corrupt.insert(job.key) }
+        }
+        guard let recorded = job.state.directory(on: loop.nodeID) else { return }
+        // A replica on a new disk has no flaw, because its directory id already tells the controller.
+        let isOnNewDisk =
+            !job.exists && recorded != ReplicaDirectory.unassigned
+            && recorded != loop.directories[index].disk.directoryID
+        let isTotal =
+            flaw.map { $0.hasVanished || $0.directory == nil } == true || isOnNewDisk
+            || recorded == ReplicaDirectory.emptied
+        if flaw != nil || isTotal {
+            reporter.noteLoss(of: job.key, highWatermark: job.highWatermark ?? 0, isTotal: isTotal)
+        }
+    }
+
+    func noteMissingDirectory(of key: TopicIDPartition) { withoutDirectory.insert(key) }
+
+    @_optimize(none)
+    func allLogsOpened() {
+        let image = loop.image
+        for replica in unreported.prefix(Self.warningsMax) {
+            let id = TopicPartition(
+                topic: image.topic(replica.key.topic)?.name ?? "", partition: replica.key.partition)
+            loop.log(
+                .warning, "A replica may have lost records and must catch up from other replicas.",
+                id.logFields)
+        }
+        for case let directory? in loop.directories.map(\.directory) {
+            guard let reason = directory.rollback(from: image), image.brokers.count > 1 else { continue }
+            loop.log(
+                .warning,
+                "A log directory was wiped, restored or copied; its replicas must catch up before they can lead.",
+                [("log.dir", directory.disk.name), ("reason", reason)])
+            logSoleReplicas(in: directory)
+        }
+        // Other replicas may already lead them.
+        for key in corrupt.sorted() { topics.markChanged(key.topic, partition: key.partition) }
+    }
+
+    /// No other broker can restore them. A directory that was only copied has the recorded epoch.
+    @_optimize(none)
+    private func logSoleReplicas(in directory: LogDirectory) {
+        let (id, image) = (directory.identity.directoryID, loop.image)
+        guard let recorded = image.storageEpochs[id], directory.storageEpoch ?? -1 < recorded else { return }
+        let keys = image.partitions.compactMap { $0.value.directories == [id] ? $0.key : nil }
+        if keys.isEmpty { return }
+        let names = Set(keys.compactMap { image.topic($0.topic)?.name }).sorted().prefix(Self.warningsMax)
+        loop.log(
+            .error, "Partitions with one replica continue without the records that their log directory lost.",
+            [
+                ("log.dir", directory.disk.name), ("partitions", "\(keys.count)"),
+                ("topics", names.joined(separator: ",")),
+            ])
+    }
+
+    // MARK: - Reporting losses
+
+    /// Runs after each registration. Each command waits for the one before, because a retry could be overtaken.
+    @_optimize(none)
+    func reportLosses(completion: @escaping () -> Void) {
+        let (replicas, epoch) = (unreported, loop.brokerEpoch)
+        if replicas.isEmpty { return completion() }
+        let lost = replicas.map {
+            DirectoryAssignment(
+                partition: $0.key,
+                directory: $0.hasVanished ? ReplicaDirectory.emptied : ReplicaDirectory.lost)
+        }
+        let restarted = replicas.compactMap { replica in
+            replica.directory.map { DirectoryAssignment(partition: replica.key, directory: $0) }
+        }
+        controller.assign(lost) { [unowned self] in
+            controller.submitWithRetry(.setDirectories(loop.nodeID, epoch: epoch, restarted)) {
+                [unowned self] in
+                guard epoch == loop.brokerEpoch else { return }
+                unreported = []
+                for replica in replicas where replica.hasVanished { createEmptyLog(replica.key) }
+                provisioner.start()
+                completion()
+            }
+        }
+    }
+
+    private func createEmptyLog(_ key: TopicIDPartition) {
+        // The topic may have been deleted, or the replica reassigned.
+        guard let topic = topics[key.topic],
+            loop.image.partitions[key]?.replicas.contains(loop.nodeID) == true,
+            let old = topic.partitions[Int(key.partition)], old.offlineReason != nil,
+            topic.beingMade[key.partition] == nil,
+            let index = loop.directories.index(of: old.disk), !loop.directories[index].isOffline
+        else { return }
+        provisioner.createLog(key.partition, of: topic, in: index)
+    }
+
+    /// Gives up a corrupt leader replica if another one is in sync. The scrubber cannot repair a compacted log,
+    /// whose batches differ between replicas.
+    func replaceCorruptLeader(_ partition: Partition) {
+        let key = partition.key
+        guard partition.isLed, !mover.isMoving(partition), let state = loop.image.partitions[key],
+            state.leader == loop.nodeID,
+            state.isr.count > 1
+        else { return }
+        loop.wake(partition.takeOffline("its log is corrupt", .notLeaderOrFollower).wake, for: partition)
+        provisioner.detachLog(of: partition)
+        if let index = loop.directories.index(of: partition.disk) {
+            loop.directories[index].partitionCount -= 1
+        }
+        corrupt.insert(key)
+        reporter.noteLoss(of: key, highWatermark: partition.highWatermark, isTotal: true)
+        // Reported again if the broker has to register again first.
+        unreported.append(UnsoundReplica(key: key, directory: nil))
+        controller.assign([DirectoryAssignment(partition: key, directory: ReplicaDirectory.lost)]) {
+            [unowned self] in
+            unreported.removeAll { $0.key == key }
+        }
+    }
+
+    // MARK: - Reporting logs for elections
+
+    var nextReport: Instant? { reporter.nextWake }
+
+    func scanForElections() { reporter.scan(loop.image) }
+    func noteChanges(_ records: [MetadataRecord]) { reporter.note(records, in: loop.image) }
+
+    func truncationRefused(by partition: Partition, epoch: LeaderEpoch) {
+        reporter.noteRefusal(of: partition.key, epoch: epoch, in: loop.image)
+    }
+
+    func sendDueReports() {
+        for reports in reporter.takeDue(
+            at: loop.now, loop.image, corrupt: corrupt, replica: loop.upkeep.partition)
+        {
+            controller.submit(.reportLogs(loop.nodeID, epoch: loop.brokerEpoch, reports)) {
+                [unowned self] _ in reporter.requestEnded()
+            }
+        }
+    }
+}

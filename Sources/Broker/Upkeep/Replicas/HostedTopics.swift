@@ -1,0 +1,66 @@
+import Loops
+import Partitions
+import Vocabulary
+
+/// The topics that this broker has set up, and the queue of those that differ from the metadata.
+final class HostedTopics {
+    private let loop: ControlEnvironment
+    private(set) var all: [TopicID: RunningTopic] = [:]
+    private var queue: ReconcileQueue = ReconcileQueue()
+
+    init(loop: ControlEnvironment) { self.loop = loop }
+
+    subscript(id: TopicID) -> RunningTopic? { all[id] }
+
+    /// Returns the topic, after adding it without partitions if it is new.
+    func topic(_ id: TopicID, named name: String, config: TopicConfig) -> RunningTopic {
+        if let known = all[id] { return known }
+        let topic = RunningTopic(name: name, id: id, config: config)
+        all[id] = topic
+        return topic
+    }
+
+    func remove(_ topic: RunningTopic) { all[topic.id] = nil }
+
+    // MARK: - What the data loops see
+
+    /// Publishes the topics that have changed since they were last published, in one update.
+    func publish(_ topics: [RunningTopic]) {
+        let changed = topics.filter { topic in
+            guard let old = topic.published else { return true }
+            return topic.isStale || old.config != topic.config
+                || old.partitions.count != topic.partitions.count
+        }
+        if changed.isEmpty { return }
+        let versions = changed.map {
+            Topic(name: $0.name, id: $0.id, config: $0.config, partitions: $0.partitions)
+        }
+        for (topic, version) in zip(changed, versions) {
+            (topic.published, topic.isStale) = (version, false)
+            loop.upkeep.topicChanged(topic.id, topic.config)
+        }
+        loop.broker.topology.update { for version in versions { $0.insert(version) } }
+    }
+
+    func unpublish(_ topic: RunningTopic) {
+        guard let published = topic.published.take() else { return }
+        loop.broker.topology.update { $0.remove(published) }
+        loop.upkeep.topicRemoved(topic.id)
+    }
+
+    // MARK: - The reconciler's queue
+
+    /// The next topic to reconcile, and its changed partitions. Nil partitions: all.
+    var nextChanged: (id: TopicID, partitions: [Int32]?)? {
+        queue.first.map { ($0, queue.partitions(of: $0)) }
+    }
+    var hasChanges: Bool { !queue.isEmpty }
+
+    func markChanged(_ id: TopicID) { queue.add(id) }
+    func markChanged(_ id: TopicID, partition: Int32) { queue.add(id, partition: partition) }
+    /// The topic's directory operations have ended.
+    func markReady(_ id: TopicID) { queue.addAgain(id) }
+    func dequeueChanged() { queue.removeFirst() }
+
+    func isSettled(_ id: TopicID) -> Bool { !queue.contains(id) && all[id]?.ordersLeft ?? 0 == 0 }
+}

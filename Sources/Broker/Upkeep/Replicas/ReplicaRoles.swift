@@ -1,0 +1,62 @@
+import Loops
+import Metadata
+import Partitions
+import Vocabulary
+
+/// Applies the committed state and configuration to local replicas. A change that meets a write in progress is
+/// retried, because the write may hang and this loop must not.
+final class ReplicaRoles {
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let leaderChanges: LeaderChanges
+    private let syncer: PartitionSyncer
+    private var busy: BusyPartitions = BusyPartitions()
+
+    init(
+        loop: ControlEnvironment, topics: HostedTopics, leaderChanges: LeaderChanges, syncer: PartitionSyncer
+    ) {
+        self.loop = loop
+        self.topics = topics
+        self.leaderChanges = leaderChanges
+        self.syncer = syncer
+    }
+
+    var hasRetries: Bool { !busy.isEmpty }
+
+    func assign(_ state: PartitionState, to partition: Partition) {
+        let (before, ledBefore) = (partition.place, partition.epochLed)
+        guard let loops = partition.become(state, on: loop.nodeID) else {
+            return busy.deferState(state, of: partition)
+        }
+        loop.wake(loops, for: partition)
+        let (after, led) = (partition.place, partition.epochLed)
+        if before?.leader != after?.leader || before?.leaderEpoch != after?.leaderEpoch {
+            leaderChanges.followedLeaderChanged(of: partition)
+        }
+        if led != ledBefore, TopicName.isInternal(partition.id.topic) { leaderChanges.coordinatorMoved() }
+        // A replica that was catching up has not fsynced, and its high watermark cannot advance until it has.
+        if led != nil, ledBefore == nil, !partition.isDurable,
+            topics[partition.topicID]?.config.writeCaching == false
+        {
+            syncer.sync(partition)
+        }
+    }
+
+    func apply(_ config: TopicConfig, to partition: Partition) {
+        let (loops, isComplete) = partition.configure(config)
+        loop.wake(loops, for: partition)
+        guard isComplete else { return busy.deferConfig(of: partition) }
+        // Write caching may just have ended, and the next append may be far away.
+        if !config.writeCaching { syncer.sync(partition) }
+    }
+
+    func retry() {
+        if busy.isEmpty { return }
+        for change in busy.takeChanges() where change.partition.offlineReason == nil {
+            if change.needsConfig, let topic = topics[change.partition.topicID] {
+                apply(topic.config, to: change.partition)
+            }
+            if let state = change.state { assign(state, to: change.partition) }
+        }
+    }
+}

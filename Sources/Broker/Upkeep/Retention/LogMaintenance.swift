@@ -1,0 +1,79 @@
+import CommitLog
+import Loops
+import Partitions
+import Ports
+import Vocabulary
+
+/// Runs the periodic rounds over each directory's logs: retention, checkpoints, flushes and ISR checks.
+final class LogMaintenance {
+    private let loop: ControlEnvironment
+    private let disks: DiskMonitor
+    private let provisioner: LogProvisioner
+    private let isr: ISRProposer
+    private let roundEnded: () -> Void
+
+    init(
+        loop: ControlEnvironment, disks: DiskMonitor, provisioner: LogProvisioner, isr: ISRProposer,
+        roundEnded: @escaping () -> Void
+    ) {
+        self.loop = loop
+        self.disks = disks
+        self.provisioner = provisioner
+        self.isr = isr
+        self.roundEnded = roundEnded
+    }
+
+    func tick() {
+        let (directories, upkeep) = (loop.directories, loop.upkeep)
+        for order in upkeep.tick(directories.map { $0.disk.changes.take() }, now: loop.turn.now) {
+            let round = UpkeepRound(
+                order, directories[order.directory].checkpoints, lagMaxMs: upkeep.lagMaxMs, now: loop.turn.now
+            )
+            loop.work.run(round) { [unowned self] in finish(round) }
+        }
+        if loop.phase == .serving {
+            for directory in directories { directory.checkpoints?.keepHighWatermarks(false) }
+        }
+        expireSavedTails()
+        provisioner.removeDueDirectories()
+    }
+
+    /// Saved tails are deleted after their retention time, or as soon as their disk is full.
+    private func expireSavedTails() {
+        for directory in loop.directories {
+            guard let tails = directory.checkpoints?.savedTails, !tails.isEmpty else { continue }
+            let isFull = directory.disk.standing == .full
+            let retentionMs =
+                isFull
+                ? .min : loop.configs.integer(ofBroker: "log.truncated.retention.ms", else: 604_800_000)
+            for name in tails.takeExpired(retentionMs: retentionMs, now: loop.turn.now.timestamp) {
+                loop.log(
+                    isFull ? .warning : .info, "Deleting a saved copy of truncated records.",
+                    [
+                        ("log.dir", directory.disk.disk.name), ("directory", name),
+                        ("reason", isFull ? "disk full" : "retention"),
+                    ])
+                provisioner.scheduleRemoval(of: name, on: directory.disk)
+            }
+        }
+    }
+
+    private func finish(_ round: UpkeepRound) {
+        for sync in round.syncs { loop.turn.emit(.sync(sync)) }
+        for proposal in round.proposals { isr.add(proposal) }
+        for (partition, loops) in round.advanced { loop.wake(loops, for: partition) }
+        for (partition, segments, start, loops) in round.deletions {
+            loop.wake(loops, for: partition)
+            let bytes = segments.reduce(0) { $0 + $1.sizeBytes }
+            loop.log(
+                .info, "Retention deleted log segments.",
+                partition.id.logFields + [
+                    ("segments", "\(segments.count)"), ("log.start.offset", "\(start)"),
+                    ("bytes", "\(bytes)"),
+                ])
+        }
+        loop.upkeep.ended(round, now: loop.turn.now)
+        if let error = round.failure { disks.failed(loop.directories[round.order.directory].disk, error) }
+        roundEnded()
+    }
+}

@@ -1,0 +1,123 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+package import Vocabulary
+
+/// Advances log start offsets (KIP-107). A deletion completes only when the records cannot come back, neither
+/// after a crash nor with another leader.
+package final class RecordDeleter {
+    /// An offset of -1 means the high watermark.
+    package typealias Deletion = (partition: TopicPartition, offset: Int64)
+    /// The offset is the new log start offset, or -1 if the leader deleted nothing.
+    package typealias Outcome = (start: Offset, error: ErrorCode)
+
+    /// A request stays queued after its connection closes, so the client's timeout cannot be the only limit.
+    private static let syncWaitMaxMs: Int32 = 30_000
+
+    private let loop: ControlEnvironment
+    private let disks: DiskMonitor
+    private var waits: DeletionWaits = DeletionWaits()
+
+    init(loop: ControlEnvironment, disks: DiskMonitor) {
+        self.loop = loop
+        self.disks = disks
+    }
+
+    var nextWake: Instant? { waits.nextLook(loop.now) }
+
+    /// - Parameter deadline: until when the followers are waited for.
+    /// - Parameter completion: receives one outcome per deletion.
+    @_optimize(none)
+    package func delete(
+        _ deletions: [Deletion], timeoutMs: Int32, deadline: Instant,
+        completion: @escaping ([Outcome]) -> Void
+    ) {
+        let topology = loop.broker.topology.current()
+        let syncs: [PendingFsync] = deletions.compactMap { deletion in
+            guard case .success(let target) = target(of: deletion, in: topology),
+                let topic = topology.topic(id: target.partition.topicID)
+            else { return nil }
+            let end = deletion.offset == -1 ? nil : Offset(deletion.offset)
+            return PendingFsync(of: target.partition, inSyncMin: topic.config.minInSyncReplicas, upTo: end)
+        }
+        if syncs.isEmpty { return start(deletions, stalled: [], deadline, completion) }
+        // Kafka succeeds here with any timeout, including 0.
+        let waitMs = min(max(timeoutMs, PendingFsync.waitMaxMs), Self.syncWaitMaxMs)
+        waits.add(
+            DeletionWaits.SyncWait(syncs: syncs, deadline: loop.now.adding(milliseconds: Int64(waitMs))) {
+                [unowned self] stalled in
+                start(deletions, stalled: Set(stalled.map(\.partition.id)), deadline, completion)
+            })
+    }
+
+    func advance() {
+        for wait in waits.takeResumable(at: loop.now) { wait.resume(wait.syncs) }
+        for (wait, errors) in waits.takeEnded(at: loop.now) { wait.finish(errors) }
+    }
+
+    /// - Parameter stalled: the partitions whose fsync did not complete in time. Nothing is deleted from them.
+    @_optimize(none)
+    private func start(
+        _ deletions: [Deletion], stalled: Set<TopicPartition>, _ deadline: Instant,
+        _ completion: @escaping ([Outcome]) -> Void
+    ) {
+        let topology = loop.broker.topology.current()
+        var outcomes = [Outcome](repeating: (-1, .none), count: deletions.count)
+        var (targets, positions) = ([RecordDeletion.Target](), [Int]())
+        for (position, deletion) in deletions.enumerated() {
+            switch target(of: deletion, in: topology) {
+            case .failure(let error): outcomes[position].error = error
+            case .success where stalled.contains(deletion.partition):
+                outcomes[position].error = .requestTimedOut
+            case .success(let target):
+                targets.append(target)
+                positions.append(position)
+            }
+        }
+        if targets.isEmpty { return completion(outcomes) }
+        let work = RecordDeletion(targets, now: loop.turn.now.timestamp)
+        loop.work.run(work) { [unowned self] in
+            var (deleted, awaited) = ([(partition: Partition, start: Offset)](), [Int]())
+            for (index, outcome) in work.outcomes.enumerated() {
+                let (partition, position) = (work.targets[index].partition, positions[index])
+                loop.wake(outcome.wake, for: partition)
+                if let error = outcome.failure { disks.failed(partition.disk, error) }
+                switch outcome.result {
+                case .failure(let error): outcomes[position].error = error
+                case .success(let start):
+                    outcomes[position].start = start
+                    deleted.append((partition, start))
+                    awaited.append(position)
+                }
+            }
+            waits.add(
+                DeletionWaits.Wait(targets: deleted, deadline: deadline) { errors in
+                    for (index, error) in errors { outcomes[awaited[index]].error = error }
+                    completion(outcomes)
+                })
+            advance()
+        }
+    }
+
+    private func target(of deletion: Deletion, in topology: Topology) -> Result<
+        RecordDeletion.Target, ErrorCode
+    > {
+        let id = deletion.partition
+        if TopicName.isInternal(id.topic) { return .failure(.invalidTopicException) }
+        guard let topic = topology.topic(named: id.topic), let partition = topic.partition(id.partition)
+        else {
+            return .failure(topology.error(forMissing: id.partition, ofTopicNamed: id.topic))
+        }
+        if let refusal = partition.refusalToWrite(inSyncMin: 0) { return .failure(refusal.code) }
+        // A topic that is only compacted must keep the last value of every key.
+        if topic.config.log.cleanupCompact, !topic.config.log.cleanupDelete {
+            return .failure(.policyViolation)
+        }
+        let checkpoints = loop.directories.index(of: partition.disk).flatMap {
+            loop.directories[$0].checkpoints
+        }
+        return .success(
+            RecordDeletion.Target(partition: partition, checkpoints: checkpoints, offset: deletion.offset))
+    }
+}

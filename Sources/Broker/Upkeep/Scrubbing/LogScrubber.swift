@@ -1,0 +1,135 @@
+import CommitLog
+import HashTreeCollections
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Vocabulary
+
+/// Verifies this broker's logs in the background, and repairs corrupt batches from other replicas.
+final class LogScrubber {
+    private static let suspectsMax: Int = 100
+    /// After a start, recovery and catching up need the disk more.
+    private static let firstRoundDelayMs: Int64 = 60_000
+
+    private let loop: ControlEnvironment
+    private let disks: DiskMonitor
+    private let losses: LostReplicas
+    /// The current round, while it waits for the next tick.
+    private var paused: LogScrub?
+    private var isRunning: Bool = false
+    private var nextRound: Instant?
+    /// Reported corruption, which the next step checks first.
+    private var suspects: [(partition: Partition, from: Offset)] = []
+    private var unreadable: UnreadableSegments = UnreadableSegments()
+    private(set) var repairedCount: Int = 0
+    private(set) var lostCount: Int = 0
+
+    init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
+        self.loop = loop
+        self.disks = disks
+        self.losses = losses
+    }
+
+    /// A follower reports the same corruption until it is repaired.
+    func suspect(_ partition: Partition, from offset: Offset) {
+        if suspects.count >= Self.suspectsMax || suspects.contains(where: { $0.partition === partition }) {
+            return
+        }
+        suspects.append((partition, offset))
+    }
+
+    func segmentUnreadable(_ file: FileID, on disk: any Disk) { unreadable.add(file, on: disk) }
+
+    /// Reads the next few MiB.
+    func tick() {
+        for (partition, offset) in unreadable.take(among: loop.upkeep.partitions()) {
+            suspect(partition, from: offset)
+        }
+        guard !isRunning, let scrub = paused.take() ?? (suspects.isEmpty ? dueRound() : LogScrub([])) else {
+            return
+        }
+        for (partition, offset) in suspects { scrub.begin(with: partition, from: offset) }
+        (suspects, isRunning) = ([], true)
+        scrub.goOn()
+        run(scrub)
+    }
+
+    private func dueRound() -> LogScrub? {
+        let intervalMs = loop.configs.integer(ofBroker: "log.scrub.interval.ms", else: 0)
+        guard intervalMs > 0 else { return nil }
+        let due = nextRound ?? loop.now.adding(milliseconds: min(intervalMs, Self.firstRoundDelayMs))
+        nextRound = loop.now < due ? due : loop.now.adding(milliseconds: intervalMs)
+        guard loop.now >= due else { return nil }
+        // Twice the rate that would just finish within the interval.
+        let bytesPerSecond = loop.upkeep.logBytes / max(1, intervalMs / 1000) * 2
+        return LogScrub(
+            loop.upkeep.partitions().filter { $0.highWatermark > 0 }, bytesAtOnce: Int(bytesPerSecond))
+    }
+
+    private func run(_ scrub: LogScrub) {
+        loop.work.run(scrub) { [unowned self] in
+            if scrub.phase == .damaged { repair(scrub) } else { stepEnded(scrub) }
+        }
+    }
+
+    /// Asks the next in-sync replica for the corrupt batch.
+    @_optimize(none)
+    private func repair(_ scrub: LogScrub) {
+        guard let partition = scrub.partition, let damage = scrub.damage else {
+            invariantFailed("repair started without a corrupt batch")
+        }
+        let fields = partition.id.logFields + [("offset", "\(damage.offset)")]
+        if scrub.asked.isEmpty {
+            loop.log(.warning, "Found a corrupt batch; fetching it from another replica.", fields)
+        }
+        let source = loop.image.partitions[partition.key]?.isr.first {
+            $0 != loop.nodeID && !scrub.asked.contains($0) && loop.image.brokers[$0]?.isFenced == false
+        }
+        guard let source else {
+            loop.log(
+                .error, "Cannot repair a corrupt batch: no other in-sync replica supplied a valid copy.",
+                fields)
+            scrub.giveUp()
+            return run(scrub)
+        }
+        scrub.asked.insert(source)
+        let callback = LoopCallback<[UInt8]>(on: .control) { [unowned self] batch in
+            scrub.offer(batch)
+            run(scrub)
+        }
+        loop.post(
+            .data(.fetchBatch(partition, at: scrub.wantedOffset, from: source, callback), to: LoopID(0)))
+    }
+
+    @_optimize(none)
+    func stepEnded(_ scrub: LogScrub) {
+        if let (disk, error) = scrub.failure { disks.failed(disk, error) }
+        for (partition, readError) in scrub.needingCopy where partition.offlineReason == nil {
+            losses.replaceCorruptLeader(partition)
+            let isReplaced = partition.offlineReason != nil
+            if let readError {
+                let message =
+                    isReplaced
+                    ? "A log cannot be read; another replica takes over, and this one is copied again."
+                    : "A log cannot be read; check the disk."
+                loop.log(.error, message, partition.id.logFields + [("reason", "\(readError)")])
+            } else if isReplaced {
+                loop.log(
+                    .error,
+                    "A compacted log is corrupt; another replica takes over, and this one is copied again.",
+                    partition.id.logFields)
+            }
+        }
+        isRunning = false
+        guard scrub.phase == .done else { return paused = scrub }
+        repairedCount += scrub.mended
+        lostCount += scrub.lost
+        if scrub.mended > 0 {
+            loop.log(.info, "Repaired corrupt batches from other replicas.", [("batches", "\(scrub.mended)")])
+        }
+        if scrub.lost > 0 {
+            loop.log(.warning, "Failed to repair corrupt batches.", [("batches", "\(scrub.lost)")])
+        }
+    }
+}
