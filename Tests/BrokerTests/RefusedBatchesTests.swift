@@ -40,6 +40,22 @@ struct RefusedBatchesTests {
         #expect(topic.partitions[0]!.logEnd == 3)
     }
 
+    @Test func `a batch that is held behind a slow commit does not overtake a rejected one`() throws {
+        let (topic, slow) = (try harness.addTopic("orders"), try harness.addTopic("slow"))
+        let peer = harness.connect()
+        harness.holdsSyncs = true
+        harness.send(makeProduce(slow, makeBatch(["a"])), from: peer)
+        lead(topic, 9, epoch: 1)
+        harness.send(makeProduce(topic, makeBatch(["0"], producerID: 5, epoch: 0, sequence: 0)), from: peer)
+        lead(topic, harness.broker.config.nodeID, epoch: 2)
+        harness.send(MetadataRequest(), from: peer)
+        harness.send(makeProduce(topic, makeBatch(["1"], producerID: 5, epoch: 0, sequence: 1)), from: peer)
+        harness.advance(milliseconds: 29_000)
+        harness.releaseSyncs()
+        #expect(peer.unread.isEmpty)
+        #expect(topic.partitions[0]!.logEnd == 0)
+    }
+
     @Test func `what is next is taken, whatever was refused before`() throws {
         let topic = try harness.addTopic("orders")
         let peer = harness.connect()
@@ -83,7 +99,7 @@ struct RefusedBatchesTests {
         let now = harness.now.instant
         func sent(_ sequence: Int32, request: UInt64) -> RefusedBatches.SentBatch {
             let place = RefusedBatches.Place(topic: .name("orders"), partition: 0, producerID: 5, epoch: 0)
-            return .init(place: place, sequence: sequence, request: .init(connection: 1, number: request))
+            return .init(place: place, sequence: sequence, request: .init(connection: 1, number: request), timeoutMs: 0)
         }
         for (sequence, request) in [(0, 1), (1, 2)] as [(Int32, UInt64)] { refused.sent(sent(sequence, request: request), to: 2, now: now) }
         refused.refused(.requestTimedOut, sent(0, request: 1), now: now)

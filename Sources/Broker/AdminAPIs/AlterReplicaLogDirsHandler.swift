@@ -20,20 +20,25 @@ package final class AlterReplicaLogDirsHandler: APIHandler {
     package static func route(_ request: AlterReplicaLogDirsRequest, with router: Router) -> Route<
         AlterReplicaLogDirsRequest
     > {
-        guard router.isBrokerAmbiguous else { return Route(to: router.intendedBroker) }
+        guard router.isBrokerAmbiguous else {
+            return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .replicaNotAvailable)
+        }
         // The request does not name its broker. Only one that has all the replicas can be meant.
         let image = router.topology.image
-        var candidates = Set(image.brokersByID.map(\.id))
+        var candidates: Set<BrokerID>?
         for topic in request.dirs.flatMap(\.topics) {
             guard let id = image.topicIDs[topic.name] else { continue }
             for index in topic.partitions {
-                if let state = image.partition(id, index) { candidates.formIntersection(state.replicas) }
+                guard let state = image.partition(id, index) else { continue }
+                candidates = candidates?.intersection(state.replicas) ?? Set(state.replicas)
             }
         }
+        guard let candidates else { return Route(to: .here) }
         guard candidates.count == 1, let broker = candidates.first else {
             return Route(rejecting: .invalidRequest)
         }
-        return Route(to: router.broker(broker))
+        return router.destination(ofBroker: broker).map { Route(to: $0) }
+            ?? Route(rejecting: .replicaNotAvailable)
     }
 
     package static func errorResponse(

@@ -17,7 +17,7 @@ package final class DescribeLogDirsHandler: APIHandler {
     package static func route(_ request: DescribeLogDirsRequest, with router: Router) -> Route<
         DescribeLogDirsRequest
     > {
-        Route(to: router.intendedBroker)
+        router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }
 
     package static func errorResponse(to request: DescribeLogDirsRequest, _ error: ErrorCode, version: Int16)

@@ -32,7 +32,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     private var lastCallerID: UInt64 = 0
     /// By shard index.
     private var verifiedProducers: [Int32: VerifiedProducers] = [:]
-    /// Run one at a time, so that slow patterns occupy one thread. The first is running.
+    /// Run one at a time, so that slow patterns occupy one thread per loop. The first is running.
     private var patternLookUps: [(work: PatternWork, shard: Shard)] = []
     private var offsetMemoryWarning: RepeatedLine = RepeatedLine()
     private var memberMemoryWarning: RepeatedLine = RepeatedLine()

@@ -42,6 +42,7 @@ package struct ErrorTranslation: Sendable {
         Rule(.heartbeat, .coordinatorLoadInProgress, as: .none),
         Rule(.syncGroup, .coordinatorLoadInProgress, as: .rebalanceInProgress),
         Rule(.writeTxnMarkers, .coordinatorLoadInProgress, as: .notLeaderOrFollower),
+        Rule(.listTransactions, .coordinatorNotAvailable, as: .coordinatorLoadInProgress),
         Rule(.unregisterBroker, .notController, as: .requestTimedOut),
         // KAFKA-7296.
         Rule(.txnOffsetCommit, .coordinatorLoadInProgress, as: .coordinatorNotAvailable, before: 2),

@@ -26,6 +26,10 @@ extension EndTxnResponse: TranslatableResponse {
     mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
 }
 
+extension ListTransactionsResponse: TranslatableResponse {
+    mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
+}
+
 extension UnregisterBrokerResponse: TranslatableResponse {
     mutating func translateErrors(_ translation: ErrorTranslation) { translation.apply(to: &errorCode) }
 }

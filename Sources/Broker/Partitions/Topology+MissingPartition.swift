@@ -6,8 +6,11 @@ package import Vocabulary
 /// topic or a new partition is published only after all local logs of the topic are created.
 extension Topology {
     package func error(forMissing index: Int32, ofTopicNamed name: String) -> ErrorCode {
-        guard let id = image.topicIDs[name] ?? topic(named: name)?.id else { return .unknownTopicOrPartition }
-        return error(forMissing: index, ofTopicID: id)
+        topicID(named: name).map { error(forMissing: index, ofTopicID: $0) } ?? .unknownTopicOrPartition
+    }
+
+    package func topicID(named name: String) -> TopicID? {
+        name.utf8.count > TopicName.lengthMax ? nil : image.topicIDs[name] ?? topic(named: name)?.id
     }
 
     package func error(forMissing index: Int32, ofTopicID id: TopicID) -> ErrorCode {

@@ -16,7 +16,8 @@ package struct Topology: Sendable {
 
     package init(image: ClusterImage) { self.image = image }
 
-    package func topic(named name: String) -> Topic? { byName[name.exact] }
+    /// Does not hash an overlong name, which a request can repeat for millions of partitions.
+    package func topic(named name: String) -> Topic? { name.utf8.count > TopicName.lengthMax ? nil : byName[name.exact] }
     package func topic(id: TopicID) -> Topic? { byID[id] }
 
     package mutating func insert(_ topic: Topic) {

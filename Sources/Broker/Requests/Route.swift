@@ -11,7 +11,7 @@ package enum Destination: Hashable, Comparable {
 
 /// What applies when a request goes to another broker.
 package struct Forwarding {
-    /// Reported when that broker does not respond. Clients must retry it.
+    /// Reported when that broker does not respond.
     let error: ErrorCode
     /// How long that broker may hold the request.
     let waitMs: Int32

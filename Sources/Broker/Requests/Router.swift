@@ -48,11 +48,19 @@ package struct Router {
         return .broker(id)
     }
 
-    /// For a request about "this broker".
-    package var intendedBroker: Destination { context.origin.intendedBroker.map(broker) ?? .here }
+    /// For a request about "this broker". Nil if the client wanted another broker, which is unreachable.
+    package var intendedBroker: Destination? {
+        destination(ofBroker: context.origin.intendedBroker ?? loop.nodeID)
+    }
+
+    /// For a request that no other broker may execute. Nil if the broker is unreachable.
+    package func destination(ofBroker id: BrokerID) -> Destination? {
+        let destination = broker(id)
+        return destination == .here && id != loop.nodeID ? nil : destination
+    }
 
     package func leader(ofTopic name: String, partition index: Int32) -> Destination {
-        guard forwards, let id = loop.topology.image.topicIDs[name],
+        guard forwards, let id = loop.topology.topicID(named: name),
             case .to(let leader) = loop.routes.hop(toLeaderOf: id, index)
         else { return .here }
         return .broker(leader)
@@ -72,7 +80,7 @@ package struct Router {
     /// For the listing APIs, which clients send to every broker. A client that cannot choose its broker gets
     /// the whole cluster's list from each.
     package func allCoordinators(_ kind: CoordinatorKind) -> [Destination] {
-        if intendedBroker != .here { return [intendedBroker] }
+        if let intendedBroker, intendedBroker != .here { return [intendedBroker] }
         let count = partitionCount(of: kind) ?? 0
         var all = (0..<max(1, min(Int(count), loop.loopCount))).map { destination(LoopID($0)) }
         if isBrokerAmbiguous {

@@ -72,9 +72,8 @@ extension ConfigCatalogue {
         add(
             "request.forwarding", .string, "auto", .oneOf(["auto", "always", "never"]),
             does: """
-                Forward Produce, Fetch, ListOffsets and OffsetForLeaderEpoch to the partition leader. With \
-                auto, only listeners that share their advertised address with another broker do so. \
-                Needletail only.
+                Forward requests to the partition leader or coordinator. With auto, only listeners that share \
+                their advertised address with another broker do so. Needletail only.
                 """)
         add(
             "security.inter.broker.protocol", .string, "PLAINTEXT",

@@ -91,7 +91,7 @@ extension KafkaClient {
         (request.keyType, request.coordinatorKeys) = (type, [key])
         ask(request, version: 4, at: home) { reply in
             guard let found = reply.coordinators.first, found.errorCode == 0 else { return }
-            set(&self.transactor!, .broker(Int(found.nodeId)))
+            set(&self.transactor!, self.way(to: .broker(Int(found.nodeId))))
         }
     }
 

@@ -71,7 +71,7 @@ extension KafkaClient {
             guard let found = reply.coordinators.first, found.errorCode == 0 else {
                 return self.world.note(self.place, "finds no coordinator", text: "\(reply.coordinators.first?.errorCode ?? -1)")
             }
-            self.worker!.coordinator = .broker(Int(found.nodeId))
+            self.worker!.coordinator = self.way(to: .broker(Int(found.nodeId)))
         }
     }
 

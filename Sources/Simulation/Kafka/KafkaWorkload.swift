@@ -100,7 +100,7 @@ package struct KafkaOptions: Sendable {
     package var isIdempotent = false
     /// They have several on their way.
     package var isPipelined = false
-    /// Clients speak with any one broker, as behind a load balancer; it asks the partitions' leaders.
+    /// Clients speak with any one broker, as behind a load balancer; it forwards to leaders and coordinators.
     package var isBalanced = false
 
     package init() {}

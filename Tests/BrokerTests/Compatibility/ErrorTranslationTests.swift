@@ -56,6 +56,7 @@ struct ErrorTranslationTests {
             Row(EndTxnRequest.self, \.errorCode, .producerFenced, as: .invalidProducerEpoch, before: 2),
             Row(HeartbeatRequest.self, \.errorCode, loading, as: .none),
             Row(SyncGroupRequest.self, \.errorCode, loading, as: .rebalanceInProgress),
+            Row(ListTransactionsRequest.self, \.errorCode, .coordinatorNotAvailable, as: loading),
             Row(UnregisterBrokerRequest.self, \.errorCode, .notController, as: .requestTimedOut),
             Row(
                 TxnOffsetCommitRequest.self, \.topics[0].partitions[0].errorCode, loading,

@@ -43,7 +43,7 @@ final class PeeredBrokers {
         }
     }
 
-    private func replay(_ record: MetadataRecord) {
+    func replay(_ record: MetadataRecord) {
         image.replay(record, at: next)
         next = next + 1
         for harness in harnesses { harness.broker.topology.update { $0.image = image } }

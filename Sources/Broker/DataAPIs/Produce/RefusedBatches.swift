@@ -38,6 +38,8 @@ struct RefusedBatches {
         let place: Place
         let sequence: Int32
         let request: RequestNumber
+        /// The request's own timeout.
+        let timeoutMs: Int32
     }
 
     private struct Last {
@@ -54,8 +56,10 @@ struct RefusedBatches {
     private var recent = [Place: Last]()
     private var older = [Place: Last]()
     private static let countMax = 10_000
-    /// What is under way arrives sooner.
-    private static let millisecondsMax: Int64 = 10_000
+    /// The next batch may be held behind the connection's other requests until they time out. This margin covers
+    /// forwarding and the network.
+    private static let marginMs: Int64 = 20_000
+    private static let timeoutMsMax: Int32 = 900_000
     /// When the last one ends.
     private var end: Instant?
 
@@ -86,9 +90,9 @@ struct RefusedBatches {
         // An old answer comes too late where that batch, or one before it, was sent again meanwhile.
         if let last = self[batch.place], batch.request.isBefore(last.request), !Self.follows(last.sequence, batch.sequence) { return }
         if recent.count >= Self.countMax { (recent, older) = ([:], recent) }
-        let until = now.adding(milliseconds: Self.millisecondsMax)
+        let until = now.adding(milliseconds: Int64(min(max(0, batch.timeoutMs), Self.timeoutMsMax)) + Self.marginMs)
         recent[batch.place] = Last(sequence: batch.sequence, request: batch.request, until: until, isAt: leader)
-        end = until
+        end = max(end ?? until, until)
     }
 
     /// Usually so: then nothing has to be looked up.
@@ -130,6 +134,7 @@ extension PendingProduce {
             topic: version < 13 ? .name(topic.name.exact) : .id(topic.id), partition: results[result].index, producerID: batch.producerID,
             epoch: batch.producerEpoch)
         return RefusedBatches.SentBatch(
-            place: place, sequence: batch.baseSequence, request: .init(connection: connection.id, number: sequence))
+            place: place, sequence: batch.baseSequence, request: .init(connection: connection.id, number: sequence),
+            timeoutMs: timeoutMs)
     }
 }

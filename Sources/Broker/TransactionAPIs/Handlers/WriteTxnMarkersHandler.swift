@@ -35,7 +35,8 @@ package final class WriteTxnMarkersHandler: APIHandler {
         WriteTxnMarkersRequest
     > {
         let targets = MarkerTarget.all(in: request)
-        let destinations = targets.map { target in
+        let destinations: [Destination] = targets.enumerated().map { position, target in
+            if position >= markersMax { return .here }
             let name = TopicName.repaired(request.markers[target.marker].topics[target.topic].name)
             // The group coordinator must see its markers in log order, so they go to the shard's loop.
             return name == CoordinatorKind.group.topic

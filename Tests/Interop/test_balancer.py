@@ -1,0 +1,125 @@
+"""Groups, transactions and admin requests through one round-robin address, also while brokers are killed."""
+
+import itertools
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from confluent_kafka import ConsumerGroupTopicPartitions, IsolationLevel, Producer, TopicPartition
+from confluent_kafka.admin import (
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    NewPartitions,
+    OffsetSpec,
+)
+
+import totals
+import workers
+from administration import result
+from broker import eventually, needletail
+from cluster import http_get, metric, with_retries
+from test_forwarding import behind_a_balancer
+from test_groups import PROPERTIES, fill, with_aiokafka, with_confluent, with_confluent_newer, with_kafka_python
+
+TIMEOUTS = {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 400}
+SHARDS = {"offsets.topic.num.partitions": 6, "transaction.state.log.num.partitions": 6, "num.network.threads": 3}
+
+
+@pytest.fixture
+def cluster(new_cluster):
+    cluster = new_cluster(properties=PROPERTIES | TIMEOUTS | SHARDS)
+    balancer = behind_a_balancer(cluster)
+    cluster.bootstrap = f"127.0.0.1:{balancer.listener.getsockname()[1]}"
+    cluster.wait_ready()
+    yield cluster
+    balancer.close()
+    cluster.check_alive()
+    assert sum(metric(server, "broker_forwarded_requests_total") for server in cluster.servers) > 0
+
+
+def restarts_in_turn(cluster):
+    """Three calls kill every broker once, so each coordinator and leader is among them."""
+    victims = itertools.cycle(cluster.servers)
+
+    def restart():
+        victim = next(victims)
+        victim.kill()
+        time.sleep(0.5)
+        victim.start()
+
+    return restart
+
+
+def tool_rows(cluster, *words):
+    done = needletail(*words, "--json", "-b", cluster.bootstrap)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def test_every_group_of_every_client_receives_its_records(cluster):
+    clients = [with_confluent, with_confluent_newer, with_kafka_python, with_aiokafka] * 2
+    wanted = [fill(cluster.bootstrap, f"t{index}", 200) for index in range(len(clients))]
+    deadline = time.monotonic() + 40
+
+    def consume(index):
+        found = set()
+        read = clients[index](cluster.bootstrap, f"t{index}")
+        for value in read(lambda: found == wanted[index] or time.monotonic() > deadline):
+            found.add(value)
+        return found
+
+    with ThreadPoolExecutor(len(clients)) as pool:
+        assert list(pool.map(consume, range(len(clients)))) == wanted
+    assert [row["group"] for row in tool_rows(cluster, "group", "list")] == [f"g-t{i}" for i in range(len(clients))]
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_group_skips_nothing_while_members_and_brokers_are_killed(cluster, protocol):
+    found = workers.run(cluster.bootstrap, 8000, workers=3, kills=3, protocol=protocol, disturb=restarts_in_turn(cluster))
+    assert found["done"] == found["tasks"]
+
+
+def test_transactions_count_exactly_once_while_workers_and_brokers_are_killed(cluster):
+    wanted, found = totals.run(cluster.bootstrap, orders=6000, workers=3, kills=3, disturb=restarts_in_turn(cluster))
+    assert found == wanted
+
+
+def test_admin_requests_work_through_any_connection(cluster):
+    fill(cluster.bootstrap, "orders", 300, partitions=3)
+    partitions = [TopicPartition("orders", index) for index in range(3)]
+    for step in range(1, 4):
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+        for future in admin.delete_records([TopicPartition("orders", index, step) for index in range(3)]).values():
+            assert future.result(15).low_watermark == step
+        earliest = admin.list_offsets(
+            dict.fromkeys(partitions, OffsetSpec.earliest()), isolation_level=IsolationLevel.READ_COMMITTED
+        )
+        assert [future.result(15).offset for future in earliest.values()] == [step] * 3
+        result(admin.create_partitions([NewPartitions("orders", 3 + step)]))
+
+        broker = ConfigResource("broker", str(step))
+        change = ConfigEntry("log.retention.ms", f"{step}000000", incremental_operation=AlterConfigOpType.SET)
+        result(admin.incremental_alter_configs([ConfigResource("broker", str(step), incremental_configs=[change])]))
+        configs = result(admin.describe_configs([broker]))
+        assert (configs["node.id"].value, configs["log.retention.ms"].value) == (str(step), f"{step}000000")
+
+        group = ConsumerGroupTopicPartitions(f"group-{step}", [TopicPartition("orders", 0, 10 + step)])
+        with_retries(lambda admin=admin, group=group: result(admin.alter_consumer_group_offsets([group])))
+        offsets = result(admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group.group_id)]))
+        assert [partition.offset for partition in offsets.topic_partitions] == [10 + step]
+        listed = with_retries(lambda admin=admin: result(admin.list_consumer_groups()))
+        assert {entry.group_id for entry in listed.valid} == {f"group-{n}" for n in range(1, step + 1)}
+
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": f"writer-{step}"})
+        producer.init_transactions(30)
+    listed = tool_rows(cluster, "transaction", "list")
+    assert [row["transactionalId"] for row in listed] == ["writer-1", "writer-2", "writer-3"]
+    eventually(lambda: needletail("cluster", "status", "-b", cluster.bootstrap).returncode == 0, what="a healthy status")
+
+    with pytest.raises(Exception, match="GROUP_ID_NOT_FOUND"):
+        result(admin.delete_consumer_groups(["unknown"]))
+    series = 'broker_request_errors_total{api="deleteGroups",error="GROUP_ID_NOT_FOUND"} 1'
+    eventually(lambda: any(series in http_get(s, "/metrics")[1] for s in cluster.servers), what="the error count")
