@@ -55,6 +55,19 @@ struct ShardPlacementTests {
         #expect(described.allSatisfy { $0.groupState == "Empty" })
     }
 
+    @Test func `a repeated group gets the offsets of all its entries`() throws {
+        let client = harness.connect()
+        try commitEverywhere(from: client)
+        var request = makeOffsetFetch([groups[1], groups[1]])
+        for (index, name) in ["other", "orders"].enumerated() {
+            var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
+            (topic.name, topic.partitionIndexes) = (name, [0])
+            request.groups[index].topics = [topic]
+        }
+        let topics = try harness.ask(request, version: 9, from: client).groups.flatMap(\.topics)
+        #expect(topics.map { $0.partitions[0].committedOffset } == [-1, 1])
+    }
+
     @Test func `listing and deletion cover all loops`() throws {
         let client = harness.connect(loop: 1)
         try commitEverywhere(from: client)

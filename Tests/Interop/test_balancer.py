@@ -20,7 +20,7 @@ import totals
 import workers
 from administration import result
 from broker import eventually, needletail
-from cluster import http_get, metric, with_retries
+from cluster import http_get, logged, metric, with_retries
 from test_forwarding import behind_a_balancer
 from test_groups import PROPERTIES, fill, with_aiokafka, with_confluent, with_confluent_newer, with_kafka_python
 
@@ -123,3 +123,24 @@ def test_admin_requests_work_through_any_connection(cluster):
         result(admin.delete_consumer_groups(["unknown"]))
     series = 'broker_request_errors_total{api="deleteGroups",error="GROUP_ID_NOT_FOUND"} 1'
     eventually(lambda: any(series in http_get(s, "/metrics")[1] for s in cluster.servers), what="the error count")
+
+
+def test_records_without_acks_are_stored_although_their_producer_closes_at_once(cluster):
+    fill(cluster.bootstrap, "events", 0, partitions=3)
+    for index in range(18):
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": 0})
+        producer.list_topics("events", 10)
+        producer.produce("events", b"x", partition=index // 6)
+        assert producer.flush(10) == 0
+        del producer
+    eventually(lambda: sum(map(len, cluster.values("events").values())) == 18, what="all records")
+
+
+def test_brokers_warn_if_they_share_an_address_and_never_forward(new_cluster):
+    cluster = new_cluster(properties={"request.forwarding": "never"})
+    balancer = behind_a_balancer(cluster)
+    eventually(lambda: all(logged(s, "request.forwarding is never") for s in cluster.servers), what="the warning")
+    cluster.wait_ready()
+    for name in "abc":
+        cluster.tool("topic", "create", name)
+    balancer.close()

@@ -70,11 +70,11 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
     }
 
     /// The client wants another cluster or broker, whose address this broker now has (KIP-1242). A broker that
-    /// forwards is never the wrong one.
+    /// forwards is never the wrong one, and at a shared address a new bootstrap would not help.
     private func isMisrouted(_ request: ApiVersionsRequest, _ origin: RequestOrigin) -> Bool {
         if let clusterID = request.clusterId, clusterID != loop.broker.clusterID { return true }
         return request.nodeId >= 0 && request.nodeId != loop.nodeID.value
-            && !loop.routes.forwards(origin.listener)
+            && !loop.routes.forwards(origin.listener) && !loop.routes.isShared(origin.listener)
     }
 
     @_optimize(none)

@@ -10,6 +10,7 @@ final class HealthMonitor {
     /// The partition counts, as of a metadata offset.
     private var counted: (offset: Offset, health: ClusterHealth) = (-1, ClusterHealth())
     private var unreachable: [BrokerID] = []
+    private var unforwardedListeners: Set<String> = []
     private(set) var changes: PartitionChanges = PartitionChanges()
 
     init(loop: ControlEnvironment) { self.loop = loop }
@@ -86,7 +87,14 @@ final class HealthMonitor {
     /// Called at the start, and whenever a broker registers.
     @_optimize(none)
     func checkRoutes() {
-        let brokers = PeerRoutes(loop.image, loop.broker.config).unreachable()
+        let routes = PeerRoutes(loop.image, loop.broker.config)
+        for name in loop.broker.config.endpoints.map(\.listener)
+        where routes.isShared(name) && !routes.forwards(name) && unforwardedListeners.insert(name).inserted {
+            loop.log(
+                .warning, "Several brokers advertise the same address, but request.forwarding is never.",
+                [("listener", name), ("remedy", "remove the setting, or advertise a unique address")])
+        }
+        let brokers = routes.unreachable()
         defer { unreachable = brokers }
         if brokers.isEmpty || brokers == unreachable { return }
         let names = brokers.map(\.description).joined(separator: ",")

@@ -3,9 +3,12 @@ import Metadata
 import Testing
 import Vocabulary
 
+@testable import Broker
+@testable import Loops
 @testable import Partitions
+@testable import Requests
 
-/// A client of broker 1 pipelines two batches to a partition whose leader changes between them.
+/// A client of broker 1 pipelines batches, while the leader changes or before it disconnects.
 struct ForwardedOrderTests {
     private let cluster = PeeredBrokers()
     private let topic: Topic
@@ -48,6 +51,33 @@ struct ForwardedOrderTests {
         #expect(cluster.dialCount == 1)
         cluster.kill(1)
         #expect(cluster.dialCount == 2)
+    }
+
+    private func sendWithoutAcksAndClose() {
+        cluster.isCut = true
+        for _ in 0..<3 {
+            cluster.send(makeProduce(topic, makeBatch(["a"]), partition: 1, acks: 0), to: 0, from: client)
+        }
+        cluster.harnesses[0].loops[0].closed(client.connection)
+        cluster.harnesses[0].settle()
+    }
+
+    @Test func `acks=0 batches reach the leader after their client has disconnected`() {
+        sendWithoutAcksAndClose()
+        cluster.isCut = false
+        cluster.settle()
+        #expect(cluster.logEnd(topic, 1) == 3)
+        #expect(cluster.connectionsBetween == 0)
+    }
+
+    @Test func `they are dropped if the leader stays silent`() throws {
+        _ = try cluster.ask(makeProduce(topic, makeBatch(["a"]), partition: 1), to: 0, from: client)
+        sendWithoutAcksAndClose()
+        cluster.advance(milliseconds: 30_001)
+        #expect(cluster.harnesses[0].loops[0].loop.counters.forwardingErrors == 1)
+        cluster.isCut = false
+        cluster.settle()
+        #expect(cluster.connectionsBetween == 0)
     }
 
     @Test func `batches overlap while the metadata stays the same`() {

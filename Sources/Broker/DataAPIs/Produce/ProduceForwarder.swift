@@ -35,6 +35,7 @@ struct ProduceForwarder {
         }
         let byteCount = batches.reduce(0) { $0 + ($1.records?.count ?? 0) }
         pending.beginRemoteWait(byteCount: byteCount)
+        if pending.acks == 0 { pending.connection.client.hasForwardedWithoutAcks = true }
         // With acks=0 the leader's error must still close the client's connection.
         let call = ProduceCall(
             acks: pending.acks == 0 ? 1 : pending.acks, timeoutMs: pending.timeoutMs, topics: topics,

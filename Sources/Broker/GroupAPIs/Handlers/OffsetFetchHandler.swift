@@ -129,9 +129,24 @@ package final class OffsetFetchHandler: APIHandler {
 }
 
 extension OffsetFetchRequest {
+    /// Merges the topics of a repeated group. Nil topics stand for all.
     fileprivate var withUniqueGroups: Self {
+        if groups.count < 2 { return self }
         var request = self
-        request.groups = groups.uniqued { $0.groupId }
+        request.groups = []
+        var positions: [ExactText: Int] = [:]
+        for group in groups {
+            guard let position = positions[group.groupId.exact] else {
+                positions[group.groupId.exact] = request.groups.count
+                request.groups.append(group)
+                continue
+            }
+            if let topics = group.topics {
+                request.groups[position].topics? += topics
+            } else {
+                request.groups[position].topics = nil
+            }
+        }
         return request
     }
 }

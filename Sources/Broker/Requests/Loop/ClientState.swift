@@ -15,6 +15,7 @@ package final class ClientState {
     package var delayedRequest: (any DelayedRequest)?
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
+    package var hasForwardedWithoutAcks: Bool = false
     /// This broker opened the connection, to another broker.
     package let isOutbound: Bool
     var produceTopologyVersion: UInt64 = 0

@@ -39,11 +39,18 @@ package final class PeerConnections {
     package static let softwareName: String = "needletail-broker"
     /// Added to the time that a request may wait by its own terms. Clients give up after 30 s or more.
     private static let responseMs: Int64 = 10_000
+    /// Limits for the forwarded acks=0 requests of clients that have disconnected.
+    private static let drainMs: Int64 = 30_000
+    private static let drainingBytesMax: Int = 64 << 20
+    private static let drainingCountMax: Int = 1024
 
     private let loop: LoopEnvironment
     private var client: PeerClient<Completion>
     /// The brokers that each client connection has forwarded requests to.
     private var forwardedTo: [UInt64: Set<BrokerID>] = [:]
+    /// Closed client connections whose acks=0 requests are still on their way.
+    private var draining: [UInt64: (connection: BrokerConnection, bytes: Int, timer: LoopTimers.Timer)] = [:]
+    private var drainingBytes: Int = 0
     private var activeBrokers: (topologyVersion: UInt64, ids: Set<BrokerID>) = (0, [])
 
     package init(loop: LoopEnvironment, seed: UInt64) {
@@ -75,16 +82,19 @@ package final class PeerConnections {
 
     /// Sends a client's request under the client's identity. Each client connection gets its own connections,
     /// which keeps its requests in order and lets its long polls delay no other client.
-    /// - Parameter completion: not called if the client's connection closes first.
+    /// - Parameter completion: not called if the client's connection closes first, unless that has sent acks=0.
     package func forward<Message: ResponseMessage>(
         _ call: any ClientCall, for context: RequestContext, to broker: BrokerID, waitMs: Int32,
         completion: @escaping (Result<Message, PeerFailure>) -> Void
     ) {
         loop.counters.forwardedRequests += 1
-        enqueue(call, for: context, to: broker, waitMs: waitMs) { [unowned loop] response in
+        enqueue(call, for: context, to: broker, waitMs: waitMs) { [unowned self] response in
             let result: Result<Message, PeerFailure> = Self.decode(response)
             if case .failure = result { loop.counters.forwardingErrors += 1 }
             completion(result)
+            if let id = context.origin.connection?.number, draining[id]?.connection.bytesAtPeers == 0 {
+                closeLanes(of: id)
+            }
         }
     }
 
@@ -165,8 +175,28 @@ package final class PeerConnections {
 
     package func closed(_ connection: BrokerConnection) {
         if connection.client.isOutbound { return client.lost(connection, now: loop.now) }
-        for broker in forwardedTo.removeValue(forKey: connection.id)?.sorted() ?? [] {
-            client.close(PeerLane(broker: broker, client: connection.id, purpose: .forwarding))
+        let (id, bytes) = (connection.id, connection.bytesAtPeers)
+        // An acks=0 producer closes as soon as it has sent its records, and does not send them again.
+        guard connection.client.hasForwardedWithoutAcks, bytes > 0 else { return closeLanes(of: id) }
+        guard draining.count < Self.drainingCountMax, drainingBytes < Self.drainingBytesMax else {
+            loop.counters.forwardingErrors += 1
+            return closeLanes(of: id)
+        }
+        let timer = loop.timers.schedule(at: loop.now.adding(milliseconds: Self.drainMs)) { [unowned self] in
+            loop.counters.forwardingErrors += 1
+            closeLanes(of: id)
+        }
+        draining[id] = (connection, bytes, timer)
+        drainingBytes += bytes
+    }
+
+    private func closeLanes(of id: UInt64) {
+        if let drained = draining.removeValue(forKey: id) {
+            drainingBytes -= drained.bytes
+            loop.timers.cancel(drained.timer)
+        }
+        for broker in forwardedTo.removeValue(forKey: id)?.sorted() ?? [] {
+            client.close(PeerLane(broker: broker, client: id, purpose: .forwarding))
         }
     }
 
