@@ -218,7 +218,10 @@ package final class Cluster {
     /// All groups are kept by the one partition there is for them.
     func coordinatesGroups(_ host: HostID) -> Bool {
         guard let image = newestImage, let id = image.topicIDs[TopicName.consumerOffsets] else { return false }
-        return image.partition(id, 0)?.leader.value == Int32(host.number)
+        let leader = image.partition(id, 0)?.leader
+        // A broker behind the balancer forwards to the leader that it knows.
+        if kafka.options.isBalanced { return node(host.number).topology?.image.partition(id, 0)?.leader == leader }
+        return leader?.value == Int32(host.number)
     }
 
     func mayReachFormerLeader(of place: PartitionLedger.Place, at server: HostID) -> Bool {
