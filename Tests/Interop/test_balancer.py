@@ -78,7 +78,8 @@ def test_every_group_of_every_client_receives_its_records(cluster):
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_a_group_skips_nothing_while_members_and_brokers_are_killed(cluster, protocol):
-    found = workers.run(cluster.bootstrap, 8000, workers=3, kills=3, protocol=protocol, disturb=restarts_in_turn(cluster))
+    restart = restarts_in_turn(cluster)
+    found = workers.run(cluster.bootstrap, 8000, workers=3, kills=3, protocol=protocol, disturb=restart)
     assert found["done"] == found["tasks"]
 
 
@@ -117,7 +118,7 @@ def test_admin_requests_work_through_any_connection(cluster):
         producer.init_transactions(30)
     listed = tool_rows(cluster, "transaction", "list")
     assert [row["transactionalId"] for row in listed] == ["writer-1", "writer-2", "writer-3"]
-    eventually(lambda: needletail("cluster", "status", "-b", cluster.bootstrap).returncode == 0, what="a healthy status")
+    eventually(lambda: needletail("cluster", "status", "-b", cluster.bootstrap).returncode == 0, what="no problems")
 
     with pytest.raises(Exception, match="GROUP_ID_NOT_FOUND"):
         result(admin.delete_consumer_groups(["unknown"]))
