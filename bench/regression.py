@@ -9,12 +9,14 @@ fetch    confluent-kafka reads 1 KiB records from the page cache, 16 KiB per par
 commit   16 confluent-kafka consumers commit offsets synchronously, each for its own group.
 set, get `needletail bench znode` of the new binary, 16 clients.
 
-The binaries alternate. Each ratio is new to old: the median of the rounds, then their range. CPU is that of
-all brokers per record or operation. Run it on an idle machine.
+The binaries alternate. Each ratio is new to old: the median of the rounds, then its 95% confidence interval (their
+range, below nine rounds). Two clusters of one binary can differ by a few percent for as long as they run, so use
+--clusters to resolve less. CPU is that of all brokers per record or operation. Run it on an idle machine.
 """
 
 import argparse
 import json
+import math
 import os
 import statistics
 import subprocess
@@ -179,10 +181,19 @@ def znodes(cluster: Cluster, seconds: float, tool: str, operation: str) -> Sampl
     return Sample(result["operationsPerSecond"], result["broker"]["cpuSecondsPerMillionOperations"])
 
 
+def median_interval(ordered: list[float]) -> tuple[float, float]:
+    """The number of values below the true median is binomial, so this assumes no distribution."""
+    count, skipped = len(ordered), 0
+    while sum(math.comb(count, below) for below in range(skipped + 2)) / 2**count <= 0.025:
+        skipped += 1
+    return ordered[skipped], ordered[-1 - skipped]
+
+
 def cells(old: list[float], new: list[float], digits: int) -> str:
     ratios = sorted(after / before for before, after in zip(old, new, strict=True))
     medians = f"{statistics.median(old):,.{digits}f} | {statistics.median(new):,.{digits}f}"
-    return f"{medians} | {statistics.median(ratios):.2f} ({ratios[0]:.2f} to {ratios[-1]:.2f})"
+    low, high = median_interval(ratios)
+    return f"{medians} | {statistics.median(ratios):.2f} ({low:.2f} to {high:.2f})"
 
 
 def main() -> None:
@@ -191,7 +202,8 @@ def main() -> None:
     parser.add_argument("--new", required=True)
     parser.add_argument("--brokers", type=int, nargs="+", default=[1, 3], help="cluster sizes (default: 1 3)")
     parser.add_argument("--only", nargs="+", metavar="WORKLOAD")
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--clusters", type=int, default=1, help="how often both clusters are created (default: 1)")
+    parser.add_argument("--rounds", type=int, default=5, help="for each pair of clusters (default: 5)")
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--dir", help="parent directory for broker data (default: the temporary directory)")
     args = parser.parse_args()
@@ -208,18 +220,19 @@ def main() -> None:
     print("| brokers | workload | old per s | new per s | ratio | old CPU µs | new CPU µs | ratio |")
     print("| ---: | --- " + "| ---: " * 6 + "|")
     for brokers in args.brokers:
-        with started(args.old, brokers, args.dir) as old, started(args.new, brokers, args.dir) as new:
-            for name in args.only or workloads:
-                before: list[Sample] = []
-                after: list[Sample] = []
-                sides = [(old, before), (new, after)]
-                for _ in range(args.rounds):
-                    for cluster, samples in sides:
-                        samples.append(workloads[name](cluster, args.seconds))
-                    sides.reverse()
-                rate = cells([s.per_second for s in before], [s.per_second for s in after], 0)
-                cpu = cells([s.cpu_microseconds for s in before], [s.cpu_microseconds for s in after], 2)
-                print(f"| {brokers} | {name} | {rate} | {cpu} |", flush=True)
+        before: dict[str, list[Sample]] = {name: [] for name in args.only or workloads}
+        after: dict[str, list[Sample]] = {name: [] for name in before}
+        for _ in range(args.clusters):
+            with started(args.old, brokers, args.dir) as old, started(args.new, brokers, args.dir) as new:
+                for name, baseline in before.items():
+                    for _ in range(args.rounds):
+                        sides = [(old, baseline), (new, after[name])]
+                        for cluster, samples in reversed(sides) if len(baseline) % 2 else sides:
+                            samples.append(workloads[name](cluster, args.seconds))
+        for name, baseline in before.items():
+            rate = cells([s.per_second for s in baseline], [s.per_second for s in after[name]], 0)
+            cpu = cells([s.cpu_microseconds for s in baseline], [s.cpu_microseconds for s in after[name]], 2)
+            print(f"| {brokers} | {name} | {rate} | {cpu} |", flush=True)
 
 
 if __name__ == "__main__":
