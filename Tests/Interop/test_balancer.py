@@ -6,13 +6,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from confluent_kafka import ConsumerGroupTopicPartitions, IsolationLevel, Producer, TopicPartition
+from confluent_kafka import ConsumerGroupTopicPartitions, IsolationLevel, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
     AdminClient,
     AlterConfigOpType,
     ConfigEntry,
     ConfigResource,
     NewPartitions,
+    NewTopic,
     OffsetSpec,
 )
 
@@ -26,6 +27,10 @@ from test_groups import PROPERTIES, fill, with_aiokafka, with_confluent, with_co
 
 TIMEOUTS = {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 400}
 SHARDS = {"offsets.topic.num.partitions": 6, "transaction.state.log.num.partitions": 6, "num.network.threads": 3}
+TRANSIENT = {
+    "_TRANSPORT", "_TIMED_OUT", "REQUEST_TIMED_OUT", "NOT_LEADER_FOR_PARTITION", "LEADER_NOT_AVAILABLE",
+    "NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS",
+}
 
 
 @pytest.fixture
@@ -124,6 +129,52 @@ def test_admin_requests_work_through_any_connection(cluster):
         result(admin.delete_consumer_groups(["unknown"]))
     series = 'broker_request_errors_total{api="deleteGroups",error="GROUP_ID_NOT_FOUND"} 1'
     eventually(lambda: any(series in http_get(s, "/metrics")[1] for s in cluster.servers), what="the error count")
+
+
+def test_admin_changes_take_effect_while_a_broker_is_dead(cluster):
+    fill(cluster.bootstrap, "orders", 300, partitions=3)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0, "retry.backoff.max.ms": 200})
+    partitions = [TopicPartition("orders", index) for index in range(3)]
+
+    def until_done(call, *done):
+        """Repeats a call that meets the dead broker. `done` lists the errors of a repeat after a lost response."""
+        deadline = time.monotonic() + 40
+        while True:
+            try:
+                return [future.result(15) for future in call().values()]
+            except KafkaException as exception:
+                name = exception.args[0].name()
+                if name in done:
+                    return None
+                if name not in TRANSIENT or time.monotonic() > deadline:
+                    raise
+                time.sleep(0.1)
+
+    def change(step):
+        until_done(lambda: admin.create_topics([NewTopic(f"t{step}", 1, 2)]), "TOPIC_ALREADY_EXISTS")
+        entry = ConfigEntry("retention.ms", f"{step}000000", incremental_operation=AlterConfigOpType.SET)
+        resource = ConfigResource("topic", "orders", incremental_configs=[entry])
+        until_done(lambda: admin.incremental_alter_configs([resource]))
+        for index in range(3):
+            target = [TopicPartition("orders", index, step)]
+            (deleted,) = until_done(lambda target=target: admin.delete_records(target, operation_timeout=5))
+            assert deleted.low_watermark == step
+        for name in "abcdef":
+            group = ConsumerGroupTopicPartitions(name, [TopicPartition("orders", 0, 10 + step)])
+            until_done(lambda group=group: admin.alter_consumer_group_offsets([group]))
+
+    for step, victim in enumerate(cluster.servers, 1):
+        victim.kill()
+        change(step)
+        victim.start()
+        cluster.wait_in_sync()
+
+    assert {"t1", "t2", "t3"} <= set(admin.list_topics(timeout=15).topics)
+    (configs,) = until_done(lambda: admin.describe_configs([ConfigResource("topic", "orders")]))
+    assert configs["retention.ms"].value == "3000000"
+    earliest = until_done(lambda: admin.list_offsets(dict.fromkeys(partitions, OffsetSpec.earliest())))
+    assert [found.offset for found in earliest] == [3] * 3
+    assert [cluster.committed(name, "orders", 0) for name in "abcdef"] == [13] * 6
 
 
 def test_records_without_acks_are_stored_although_their_producer_closes_at_once(cluster):
