@@ -24,7 +24,8 @@ extension ClusterImage {
 extension TopicName {
     /// The topic that an earlier coordinator meant. It accepted and stored U+212A KELVIN SIGN in place of `K`.
     package static func repaired(_ stored: String) -> String {
-        if stored.utf8.allSatisfy({ $0 < 0x80 }) { return stored }
+        // The sign takes three bytes, so a longer name is no topic's and need not be read.
+        if stored.utf8.count > 3 * lengthMax || stored.utf8.allSatisfy({ $0 < 0x80 }) { return stored }
         return String(String.UnicodeScalarView(stored.unicodeScalars.map { $0.value == 0x212A ? "K" : $0 }))
     }
 }

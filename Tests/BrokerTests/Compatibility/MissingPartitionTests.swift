@@ -46,6 +46,20 @@ struct MissingPartitionTests {
         return codes
     }
 
+    @Test func `markers past the limit are rejected, also under a very long topic name`() throws {
+        let name = String(repeating: "\u{212A}", count: 10_000)
+        #expect(TopicName.repaired(name).exact == name.exact)
+        var marker = WriteTxnMarkersRequest.WritableTxnMarker()
+        marker.topics = [.init()]
+        (marker.topics[0].name, marker.topics[0].partitionIndexes) = (name, Array(0..<10_500))
+        var request = WriteTxnMarkersRequest()
+        request.markers = [marker]
+        let codes = try harness.ask(request).markers[0].topics[0].partitions.map(\.errorCode)
+        #expect(codes.count == 10_500)
+        #expect(Set(codes[..<10_000]) == [ErrorCode.unknownTopicOrPartition.rawValue])
+        #expect(Set(codes[10_000...]) == [ErrorCode.policyViolation.rawValue])
+    }
+
     /// - Parameter published: how many of the two partitions the data loops know of; nil: not even the topic.
     @Test(arguments: [2, 1, nil] as [Int?])
     func `a partition is unknown only if the cluster does not have it`(published: Int?) throws {
