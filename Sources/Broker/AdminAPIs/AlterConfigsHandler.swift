@@ -24,15 +24,9 @@ package final class AlterConfigsHandler: APIHandler {
     package static func route(_ request: AlterConfigsRequest, with router: Router) -> Route<
         AlterConfigsRequest
     > {
-        let owners = request.resources.map {
+        Route(request, items: \.resources, appending: \.responses, .toBroker) {
             router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
         }
-        let parts = Destination.positions(in: owners).map { destination, positions in
-            var part = request
-            part.resources = positions.map { request.resources[$0] }
-            return (destination, part)
-        }
-        return Route(parts: parts, .toBroker) { $0.responses += $1.responses }
     }
 
     package static func errorResponse(to request: AlterConfigsRequest, _ error: ErrorCode, version: Int16)

@@ -24,15 +24,9 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
     package static func route(_ request: IncrementalAlterConfigsRequest, with router: Router) -> Route<
         IncrementalAlterConfigsRequest
     > {
-        let owners = request.resources.map {
+        Route(request, items: \.resources, appending: \.responses, .toBroker) {
             router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
         }
-        let parts = Destination.positions(in: owners).map { destination, positions in
-            var part = request
-            part.resources = positions.map { request.resources[$0] }
-            return (destination, part)
-        }
-        return Route(parts: parts, .toBroker) { $0.responses += $1.responses }
     }
 
     package static func errorResponse(

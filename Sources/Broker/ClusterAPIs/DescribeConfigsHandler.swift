@@ -20,15 +20,9 @@ package final class DescribeConfigsHandler: APIHandler {
     package static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
         DescribeConfigsRequest
     > {
-        let owners = request.resources.map {
+        Route(request, items: \.resources, appending: \.results, .toBroker) {
             router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
         }
-        let parts = Destination.positions(in: owners).map { destination, positions in
-            var part = request
-            part.resources = positions.map { request.resources[$0] }
-            return (destination, part)
-        }
-        return Route(parts: parts, .toBroker) { $0.results += $1.results }
     }
 
     @_optimize(none)

@@ -14,12 +14,9 @@ package import Wire
 /// the records that it depends on are committed. If they cannot be, the machine is dropped and loaded again.
 package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     package typealias Shard = CoordinatorShard<Machine>
-    /// State that a response shows: that of one group or transactional id, or of the whole shard if `key` is nil.
-    package typealias Dependency = (shard: Shard, key: String?)
 
     /// Each record repeats its key.
     private static var keyBytesMax: Int { 4096 }
-    private static var commitTimeoutMs: Int32 { 5000 }
     private static var appendRetryMs: Int64 { 1000 }
     private static var stalledCheckMs: Int64 { 500 }
     private static var metricsIntervalMs: Int64 { 10_000 }
@@ -33,6 +30,9 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         kind, loop: loop, writer: writer, delegate: delegate
     ) {
         [unowned self] in activate($0)
+    }
+    private lazy var commits: ShardCommits = ShardCommits(writer: writer) { [unowned self] in
+        shards.reload($0)
     }
     private var topologyVersion: UInt64?
     /// No machine has a deadline before this.
@@ -57,14 +57,14 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         if key.utf8.count > Self.keyBytesMax {
             return .failure(kind == .group ? .invalidGroupId : .invalidRequest)
         }
-        guard let topic = loop.topology.topic(named: kind.topic),
+        guard let topic = loop.topic(of: kind),
             let partition = topic.partition(
                 CoordinatorKind.partition(of: key, count: Int32(topic.partitions.count))),
             shards.owns(partition)
         else { return .failure(.notCoordinator) }
         if writes, !isWritable(partition, topic) { return .failure(.coordinatorNotAvailable) }
-        return shards.shard(of: partition).map { .success(prepare($0)) }
-            ?? .failure(.coordinatorLoadInProgress)
+        guard let shard = shards.shard(of: partition) else { return .failure(.coordinatorLoadInProgress) }
+        return .success(prepare(shard))
     }
 
     package func shard(of partition: Partition) -> Shard? {
@@ -95,7 +95,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         return (loaded, loaded.count == led.count)
     }
 
-    package func isCurrent(_ shard: Shard) -> Bool { shards.isCurrent(shard) }
+    package func isCurrent(_ shard: Shard) -> Bool { shard.log.isCurrent }
 
     /// Calls `retry` when the key's shard has loaded, or the request has waited long enough.
     /// - Parameter key: nil to wait for any shard, or for `resumeWaitingRequests`.
@@ -103,7 +103,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     package func awaitLoad<Request: RequestMessage>(
         of key: String?, _ request: Request, _ reply: Reply<Request.Response>, retry: @escaping () -> Void
     ) -> Bool {
-        let count = Int32(loop.topology.topic(named: kind.topic)?.partitions.count ?? 0)
+        let count = Int32(loop.topic(of: kind)?.partitions.count ?? 0)
         let index = key.map { CoordinatorKind.partition(of: $0, count: count) } ?? LoadWaits.anyShard
         return loadWaits.add(
             for: index, reply.context, requestBytes: request.size(version: reply.version), retry: retry)
@@ -150,45 +150,15 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     }
 
     /// Sends the response once the state that it shows is committed.
-    package func respond<Response>(
-        _ reply: Reply<Response>, _ response: Response, after dependencies: [Dependency]
-    ) {
-        // The append failed, and the shard was unloaded.
-        guard dependencies.allSatisfy({ isCurrent($0.shard) }) else {
-            return reply.fail(.coordinatorNotAvailable)
-        }
-        if Canary.answersUncommitted.isChosen { return reply.send(response, ifTooLarge: .policyViolation) }
-        afterCommit(of: dependencies, timeoutMs: Self.commitTimeoutMs) { error in
-            if let error { reply.fail(error) } else { reply.send(response, ifTooLarge: .policyViolation) }
-        }
+    package func respond<Response>(_ reply: Reply<Response>, _ response: Response, after states: [ShardState])
+    {
+        commits.respond(reply.untyped, EncodedResponse(response, for: reply.context), after: states)
     }
 
+    /// Waits without a timeout.
     /// - Parameter completion: receives the error for the client if the records were not committed.
-    package func afterCommit(
-        of dependencies: [Dependency], timeoutMs: Int32?, completion: @escaping (ErrorCode?) -> Void
-    ) {
-        var pending: [(shard: Shard, end: Offset)] = []
-        for (shard, key) in dependencies {
-            let end = shard.end(of: key)
-            guard end > shard.partition.highWatermark else { continue }
-            if let known = pending.firstIndex(where: { $0.shard === shard }) {
-                pending[known].end = max(pending[known].end, end)
-            } else {
-                pending.append((shard, end))
-            }
-        }
-        if pending.isEmpty { return completion(nil) }
-        let waiter = CommitCallback { [unowned self] failure in
-            if failure?.code == .requestTimedOut { return completion(.coordinatorNotAvailable) }
-            if let failure { shards.unload(pending[failure.tag].shard, reloadAfterMs: 0) }
-            // In another leader epoch, the committed offsets may hold other records.
-            for (shard, _) in pending where !shard.isStillLed { shards.unload(shard, reloadAfterMs: 0) }
-            completion(pending.allSatisfy { isCurrent($0.shard) } ? nil : .notCoordinator)
-        }
-        for (tag, (shard, end)) in pending.enumerated() {
-            writer.awaitCommit(on: shard.partition, upTo: end, waiter, tag: tag)
-        }
-        if let timeoutMs { writer.setTimeout(of: waiter, milliseconds: timeoutMs) }
+    package func afterCommit(of state: ShardState, completion: @escaping (ErrorCode?) -> Void) {
+        commits.afterCommit(of: [state], timeoutMs: nil, completion: completion)
     }
 
     // MARK: - Events
@@ -227,7 +197,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     private func fireTimers() {
         for shard in shards.loaded {
             guard let due = shard.machine.nextDeadline, due <= loop.now else { continue }
-            guard shard.isStillLed else {
+            guard shard.log.isStillLed else {
                 shards.unload(shard, reloadAfterMs: 0)
                 continue
             }
@@ -243,17 +213,4 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         let recheck = loop.now.adding(milliseconds: Self.stalledCheckMs)
         nextDeadline = shards.loaded.compactMap { $0.isStalled ? recheck : $0.machine.nextDeadline }.min()
     }
-}
-
-/// Calls back once: at the first failure, or when everything is committed.
-private final class CommitCallback: CommitWaiter {
-    typealias Failure = (tag: Int, code: ErrorCode)
-
-    var commitWait: CommitWait = CommitWait()
-    private var completion: ((Failure?) -> Void)?
-
-    init(_ completion: @escaping (Failure?) -> Void) { self.completion = completion }
-
-    func commitFailed(tag: Int, _ code: ErrorCode, _ message: String) { completion.take()?((tag, code)) }
-    func commitWaitEnded() { completion.take()?(nil) }
 }

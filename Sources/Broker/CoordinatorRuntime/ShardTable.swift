@@ -19,7 +19,9 @@ final class ShardTable<Machine: CoordinatorMachine> {
     private unowned let delegate: any CoordinatorDelegate<Machine>
     private let didLoad: (Shard) -> Void
     /// By partition index, including those that are loading.
-    private var shards: [Int32: Shard] = [:]
+    private var shards: [Int32: Shard] = [:] { didSet { isEmpty = shards.isEmpty } }
+    /// Stored, because every turn reads it and the dictionary's code is not specialized.
+    private(set) var isEmpty: Bool = true
     /// Partitions that are not loaded again before a timer fires.
     private var backingOff: Set<Int32> = []
     private var loadErrors: [Int32: RepeatedLine] = [:]
@@ -35,15 +37,13 @@ final class ShardTable<Machine: CoordinatorMachine> {
         self.didLoad = didLoad
     }
 
-    var isEmpty: Bool { shards.isEmpty }
     var loaded: [Shard] { shards.values.filter(\.isLoaded).sorted { $0.index < $1.index } }
 
     func contains(_ index: Int32) -> Bool { shards[index] != nil }
-    func isCurrent(_ shard: Shard) -> Bool { shards[shard.index] === shard }
 
     /// The partitions that this broker leads and this loop owns.
     var ledPartitions: [Partition] {
-        (loop.topology.topic(named: kind.topic)?.partitions ?? []).compactMap { $0 }.filter(owns)
+        (loop.topic(of: kind)?.partitions ?? []).compactMap { $0 }.filter(owns)
     }
 
     func owns(_ partition: Partition) -> Bool {
@@ -68,7 +68,7 @@ final class ShardTable<Machine: CoordinatorMachine> {
     /// Loads eagerly, so that clients find their coordinator ready and idle transactions time out.
     func followLeadership() {
         for index in shards.keys.sorted() {
-            if let shard = shards[index], !shard.isStillLed { unload(shard) }
+            if let shard = shards[index], !shard.log.isStillLed { unload(shard) }
         }
         for partition in ledPartitions { _ = shard(of: partition) }
     }
@@ -76,14 +76,15 @@ final class ShardTable<Machine: CoordinatorMachine> {
     /// Drops the machine, whose uncommitted decisions may not take effect.
     /// - Parameter reloadAfterMs: nil if the next request or leadership change may load it again.
     func unload(_ shard: Shard, reloadAfterMs: Int64? = nil) {
-        guard isCurrent(shard) else { return }
+        guard shard.log.isCurrent else { return }
         let index = shard.index
         shards[index] = nil
+        shard.log.isCurrent = false
         if let reloadAfterMs {
             backingOff.insert(index)
             loop.timers.schedule(at: loop.now.adding(milliseconds: reloadAfterMs)) { [unowned self] in
                 backingOff.remove(index)
-                guard let partition = loop.topology.topic(named: kind.topic)?.partition(index),
+                guard let partition = loop.topic(of: kind)?.partition(index),
                     owns(partition)
                 else { return }
                 _ = self.shard(of: partition)
@@ -94,9 +95,14 @@ final class ShardTable<Machine: CoordinatorMachine> {
         delegate.didUnload(shard)
     }
 
+    /// Unloads the shard of `log`, and loads it again if this broker still leads its partition.
+    func reload(_ log: ShardLog) {
+        if log.isCurrent, let shard = shards[log.partition.id.partition] { unload(shard, reloadAfterMs: 0) }
+    }
+
     @_optimize(none)
     private func finish(_ load: CoordinatorLoad, of shard: Shard) {
-        guard isCurrent(shard) else { return }
+        guard shard.log.isCurrent else { return }
         let fields = shard.partition.id.logFields + [("leader.epoch", "\(shard.epoch)")]
         if load.isStale { return unload(shard, reloadAfterMs: Self.staleRetryMs) }
         if let problem = load.problem {

@@ -55,7 +55,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
         runtime.withShard(for: group, writes: true, request, reply) { [unowned self] shard in
             let response = change(shard.machine)
             runtime.flush(shard)
-            runtime.respond(reply, response, after: [(shard, group)])
+            runtime.respond(reply, response, after: [shard.state(of: group)])
         }
     }
 
@@ -101,9 +101,9 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
             }
             switch (wait, answer.message) {
             case (.join(let reply), .join(let response)):
-                runtime.respond(reply, response, after: [(shard, group)])
+                runtime.respond(reply, response, after: [shard.state(of: group)])
             case (.sync(let reply), .sync(let response)):
-                runtime.respond(reply, response, after: [(shard, group)])
+                runtime.respond(reply, response, after: [shard.state(of: group)])
             default: invariantFailed("a group responded to another kind of request")
             }
         }

@@ -120,30 +120,12 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
 
     private func route(_ request: Request, _ context: RequestContext, body: () -> [UInt8]) {
         let route = Handler.route(request, with: Router(loop: services.loop, context: context))
-        switch route.plan {
-        case .rejected(let error): Handler.reply(to: request, context, by: services.responder).fail(error)
-        case .whole(let destination): send(request, context, to: destination, route.forwarding, body: body)
-        case .split(let parts, let merge):
-            let (reply, error) = (
-                Handler.reply(to: request, context, by: services.responder), route.forwarding.error
-            )
-            let (apiKey, version) = (context.apiKey, context.version)
-            var responses = [Response?](repeating: nil, count: parts.count)
-            var pending = parts.count
-            for (index, (destination, part)) in parts.enumerated() {
-                var context = context
-                context.target = .caller(
-                    LoopCallback(on: services.loop.id) { encoded in
-                        responses[index] =
-                            encoded.decoded(apiKey: apiKey, version: version)
-                            ?? Handler.errorResponse(to: part, .policyViolation, version: version)
-                        pending -= 1
-                        guard pending == 0 else { return }
-                        let failed = { Handler.errorResponse(to: request, error, version: version) }
-                        reply.send(merge(responses.map { $0! }, failed), ifTooLarge: .policyViolation)
-                    })
-                send(part, context, to: destination, route.forwarding) { part.encoded(version: version) }
-            }
+        if let error = route.rejection {
+            Handler.reply(to: request, context, by: services.responder).fail(error)
+        } else if let split = route.split {
+            send(request, context, in: split, route.forwarding)
+        } else {
+            send(request, context, to: route.destination, route.forwarding, body: body)
         }
     }
 
@@ -155,17 +137,7 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
         switch destination {
         case .here: break
         case .loop(let index): loop = LoopID(index)
-        case .broker(let broker):
-            let reply = Handler.reply(to: request, context, by: services.responder)
-            let call = MessageCall(request, versionMin: context.version, versionMax: context.version)
-            return services.peers.forward(call, for: context, to: broker, waitMs: forwarding.waitMs) {
-                (result: Result<Response, PeerFailure>) in
-                if case .success(let response) = result {
-                    reply.send(response)
-                } else {
-                    reply.fail(forwarding.error)
-                }
-            }
+        case .broker(let broker): return forward(request, context, to: broker, forwarding)
         }
         if let handler, loop == home, context.origin.kind != .local {
             return handler.handle(request, Handler.reply(to: request, context, by: services.responder))
@@ -175,6 +147,50 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
         case .control: services.loop.post(.control(.request(routed)))
         case .quorum: services.loop.post(.quorum(.kafka(routed)))
         default: services.loop.post(.data(.request(routed), to: loop))
+        }
+    }
+
+    // This class is not specialized, and a function looks up the metadata of its generic locals on entry. Inlined,
+    // the next two would add their lookups to every request.
+
+    @inline(never)
+    private func send(
+        _ request: Request, _ context: RequestContext, in split: Route<Request>.Split,
+        _ forwarding: Forwarding
+    ) {
+        let reply = Handler.reply(to: request, context, by: services.responder)
+        let (apiKey, version) = (context.apiKey, context.version)
+        var responses = [Response?](repeating: nil, count: split.parts.count)
+        var pending = split.parts.count
+        for (index, (destination, part)) in split.parts.enumerated() {
+            var context = context
+            context.target = .caller(
+                LoopCallback(on: services.loop.id) { encoded in
+                    responses[index] =
+                        encoded.decoded(apiKey: apiKey, version: version)
+                        ?? Handler.errorResponse(to: part, .policyViolation, version: version)
+                    pending -= 1
+                    guard pending == 0 else { return }
+                    let failed = { Handler.errorResponse(to: request, forwarding.error, version: version) }
+                    reply.send(split.merge(responses.map { $0! }, failed), ifTooLarge: .policyViolation)
+                })
+            send(part, context, to: destination, forwarding) { part.encoded(version: version) }
+        }
+    }
+
+    @inline(never)
+    private func forward(
+        _ request: Request, _ context: RequestContext, to broker: BrokerID, _ forwarding: Forwarding
+    ) {
+        let reply = Handler.reply(to: request, context, by: services.responder)
+        let call = MessageCall(request, versionMin: context.version, versionMax: context.version)
+        services.peers.forward(call, for: context, to: broker, waitMs: forwarding.waitMs) {
+            (result: Result<Response, PeerFailure>) in
+            if case .success(let response) = result {
+                reply.send(response)
+            } else {
+                reply.fail(forwarding.error)
+            }
         }
     }
 }

@@ -3,39 +3,56 @@ package import Vocabulary
 package import Wire
 
 /// Sends the response to one request. A handler may keep it until the response is ready.
-package final class Reply<Response: ResponseMessage> {
-    package let context: RequestContext
-    private let responder: Responder
-    private let errorResponse: (ErrorCode) -> Response
+package struct Reply<Response: ResponseMessage> {
+    package let untyped: UntypedReply
 
-    init(_ context: RequestContext, _ responder: Responder, errorResponse: @escaping (ErrorCode) -> Response)
-    {
-        self.context = context
-        self.responder = responder
-        self.errorResponse = errorResponse
-    }
-
-    package var version: Int16 { context.version }
+    package var context: RequestContext { untyped.context }
+    package var version: Int16 { untyped.context.version }
 
     /// A response above the size limit closes the connection.
     package func send(_ response: Response) { send(encoded: EncodedResponse(response, for: context)) }
 
     package func send(_ response: Response, ifTooLarge error: ErrorCode) {
-        let encoded = EncodedResponse(response, for: context)
-        if encoded.isTooLarge { fail(error) } else { send(encoded: encoded) }
+        untyped.send(EncodedResponse(response, for: context), ifTooLarge: error)
     }
 
-    package func send(encoded response: EncodedResponse) { responder.send(response, for: context) }
+    package func send(encoded response: EncodedResponse) { untyped.send(response) }
 
     /// Sends the handler's error response.
-    package func fail(_ error: ErrorCode) { send(errorResponse(error)) }
+    package func fail(_ error: ErrorCode) { untyped.fail(error) }
+}
+
+/// A `Reply` for a response that is already encoded. Code that holds one needs no generic metadata at run time.
+package final class UntypedReply {
+    let context: RequestContext
+    private let responder: Responder
+    private let errorResponse: (ErrorCode, RequestContext) -> EncodedResponse
+
+    fileprivate init(
+        _ context: RequestContext, _ responder: Responder,
+        errorResponse: @escaping (ErrorCode, RequestContext) -> EncodedResponse
+    ) {
+        self.context = context
+        self.responder = responder
+        self.errorResponse = errorResponse
+    }
+
+    func send(_ response: EncodedResponse) { responder.send(response, for: context) }
+
+    package func send(_ response: EncodedResponse, ifTooLarge error: ErrorCode) {
+        if response.isTooLarge { fail(error) } else { send(response) }
+    }
+
+    package func fail(_ error: ErrorCode) { send(errorResponse(error, context)) }
 }
 
 extension APIHandler {
     static func reply(to request: Request, _ context: RequestContext, by responder: Responder) -> Reply<
         Response
     > {
-        let version = context.version
-        return Reply(context, responder) { errorResponse(to: request, $0, version: version) }
+        Reply(
+            untyped: UntypedReply(context, responder) { error, context in
+                EncodedResponse(errorResponse(to: request, error, version: context.version), for: context)
+            })
     }
 }

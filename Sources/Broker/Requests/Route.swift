@@ -36,24 +36,32 @@ package struct Route<Request: RequestMessage> {
     /// Receives the parts' responses, and a function for the error response to the whole request.
     typealias Merge = ([Response], _ failed: () -> Response) -> Response
 
-    enum Plan {
-        case rejected(ErrorCode)
-        case whole(Destination)
-        case split([(Destination, Request)], Merge)
+    /// A class, so that a route has the same layout for every request type.
+    final class Split {
+        let parts: [(Destination, Request)]
+        let merge: Merge
+
+        init(_ parts: [(Destination, Request)], merge: @escaping Merge) {
+            self.parts = parts
+            self.merge = merge
+        }
     }
 
-    private(set) var plan: Plan
+    /// Applies if there is neither a rejection nor a split.
+    let destination: Destination
     let forwarding: Forwarding
+    private(set) var rejection: ErrorCode?
+    private(set) var split: Split?
 
     package init(to destination: Destination, _ forwarding: Forwarding = .toBroker) {
-        plan = .whole(destination)
+        self.destination = destination
         self.forwarding = forwarding
     }
 
     /// For a request whose destination cannot be determined.
     package init(rejecting error: ErrorCode) {
-        plan = .rejected(error)
-        forwarding = .toBroker
+        self.init(to: .here)
+        rejection = error
     }
 
     /// Sends the given parts, and folds each later response into the first.
@@ -63,7 +71,23 @@ package struct Route<Request: RequestMessage> {
     ) {
         self.init(to: parts.first?.0 ?? .here, forwarding)
         guard parts.count > 1 else { return }
-        plan = .split(parts) { responses, _ in responses.dropFirst().reduce(into: responses[0], combine) }
+        split = Split(parts) { responses, _ in responses.dropFirst().reduce(into: responses[0], combine) }
+    }
+
+    /// Splits a request by the items of one list, and concatenates the parts' results. For APIs whose results do
+    /// not correspond one to one to the items.
+    package init<Item, Result>(
+        _ request: Request, items: WritableKeyPath<Request, [Item]>,
+        appending results: WritableKeyPath<Response, [Result]>, _ forwarding: Forwarding,
+        destination: (Item) -> Destination
+    ) {
+        let all = request[keyPath: items]
+        let parts = Destination.positions(in: all.map(destination)).map { destination, positions in
+            var part = request
+            part[keyPath: items] = positions.map { all[$0] }
+            return (destination, part)
+        }
+        self.init(parts: parts, forwarding) { $0[keyPath: results] += $1[keyPath: results] }
     }
 
     /// Splits a request that has one result per item. The merged results are in the order of the request.
@@ -78,7 +102,7 @@ package struct Route<Request: RequestMessage> {
         self.init(to: destinations.first ?? .here, forwarding)
         guard destinations.contains(where: { $0 != destinations[0] }) else { return }
         let groups = Destination.positions(in: destinations)
-        plan = .split(groups.map { ($0.destination, part($0.positions)) }) { responses, failed in
+        split = Split(groups.map { ($0.destination, part($0.positions)) }) { responses, failed in
             var results = [Result?](repeating: nil, count: destinations.count)
             for (group, var response) in zip(groups, responses) {
                 var found: [Result] = []
@@ -145,10 +169,10 @@ package struct Route<Request: RequestMessage> {
 
     /// Adjusts the merged response. Has no effect on a request that is not split.
     package func afterMerge(_ adjust: @escaping (inout Response) -> Void) -> Route {
-        guard case .split(let parts, let merge) = plan else { return self }
+        guard let split else { return self }
         var route = self
-        route.plan = .split(parts) { responses, failed in
-            var merged = merge(responses, failed)
+        route.split = Split(split.parts) { responses, failed in
+            var merged = split.merge(responses, failed)
             adjust(&merged)
             return merged
         }

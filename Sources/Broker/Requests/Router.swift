@@ -93,7 +93,7 @@ package struct Router {
     private func destination(_ id: LoopID) -> Destination { id == loop.id ? .here : .loop(id.index) }
 
     private func partitionCount(of kind: CoordinatorKind) -> Int32? {
-        loop.topology.topic(named: kind.topic).map { Int32($0.partitions.count) }
+        loop.topic(of: kind).map { Int32($0.partitions.count) }
             ?? loop.topology.image.topic(named: kind.topic)?.partitionCount
     }
 }

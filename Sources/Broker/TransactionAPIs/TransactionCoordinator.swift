@@ -84,7 +84,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         update(addition.id, request, reply) { [unowned self] shard in
             add(addition, to: shard, reply.context) { [unowned self] result in
                 guard let result else { return reply.fail(.notCoordinator) }
-                runtime.respond(reply, response(result), after: [(shard, nil)])
+                runtime.respond(reply, response(result), after: [shard.wholeState])
             }
         }
     }
@@ -162,7 +162,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         loop.counters.transactionsAborted += aborts
         let endings = machine.takeEndings()
         if endings.isEmpty { return }
-        runtime.afterCommit(of: [(shard, nil)], timeoutMs: nil) { [unowned self] error in
+        runtime.afterCommit(of: shard.wholeState) { [unowned self] error in
             if error == nil { markers.send(endings, of: shard) }
         }
     }
@@ -177,8 +177,9 @@ package final class TransactionCoordinator: CoordinatorDelegate {
             {
                 return
             }
-            runtime.respond(reply, response, after: [(shard, nil)])
-        case (.end(let reply), .end(let response)): runtime.respond(reply, response, after: [(shard, nil)])
+            runtime.respond(reply, response, after: [shard.wholeState])
+        case (.end(let reply), .end(let response)):
+            runtime.respond(reply, response, after: [shard.wholeState])
         case (.addPartitions(let completion), .addPartitions(let response)):
             completion(response.resultsByTransaction[0])
         default: invariantFailed("a transaction responded to another kind of request")

@@ -1,4 +1,5 @@
 import Messages
+import Vocabulary
 package import Wire
 
 /// A record of a coordinator's topic, in the bytes that Kafka writes, so that tools which read that topic find what they know.
@@ -26,7 +27,7 @@ package struct CoordinatorRecord: Sendable, Equatable {
     }
 
     package init(_ type: Int16, _ key: some VersionedMessage, _ value: (any VersionedMessage)?, version: Int16 = 0) {
-        self.init(key: Self.prefixed(type, key.encoded(version: 0)), value: value.map { Self.prefixed(version, $0.encoded(version: version)) })
+        self.init(key: Self.encode(key, version: 0, prefix: type), value: value.map { Self.encode($0, version: version, prefix: version) })
     }
 
     /// The group or transactional id that it is about: all keys begin with it.
@@ -35,8 +36,16 @@ package struct CoordinatorRecord: Sendable, Equatable {
         return (try? readString(key.span.bytes, &at, flexible: false, "name")) ?? ""
     }
 
-    private static func prefixed(_ number: Int16, _ bytes: [UInt8]) -> [UInt8] {
-        [UInt8(truncatingIfNeeded: number >> 8), UInt8(truncatingIfNeeded: number)] + bytes
+    private static func encode(_ message: some VersionedMessage, version: Int16, prefix: Int16) -> [UInt8] {
+        let size = 2 + message.size(version: version)
+        return [UInt8](unsafeUninitializedCapacity: size) { buffer, count in
+            let out = UnsafeMutableRawBufferPointer(buffer)
+            var at = 0
+            writeInt16(prefix, out, &at)
+            message.write(out, &at, version: version)
+            invariant(at == size, "wrote \(at) of \(size) bytes of \(type(of: message)) v\(version)")
+            count = size
+        }
     }
 
     /// - Throws: also when it is of a version that this program does not know.

@@ -20,7 +20,7 @@ package struct Deadlines<Key: Hashable> {
     package init() {}
 
     /// The earliest that something may be due; nothing may turn out to be.
-    package var next: Instant? { heap.min?.at }
+    package private(set) var next: Instant?
     package var count: Int { deadlines.count }
     /// Entries, with those that mean nothing any more.
     package var queuedCount: Int { heap.count }
@@ -42,6 +42,7 @@ package struct Deadlines<Key: Hashable> {
     package mutating func takeDue(at now: Instant) -> Key? {
         while let first = heap.min, first.at <= now {
             heap.removeMin()
+            next = heap.min?.at
             guard let known = deadlines[first.key], known.queued == first.at else { continue }
             if known.at <= now {
                 deadlines[first.key] = nil
@@ -58,5 +59,6 @@ package struct Deadlines<Key: Hashable> {
         if heap.count > 2 * deadlines.count + 64 { heap = Heap(heap.unordered.filter { deadlines[$0.key]?.queued == $0.at }) }
         lastOrder += 1
         heap.insert(Entry(at: at, order: lastOrder, key: key))
+        next = heap.min?.at
     }
 }

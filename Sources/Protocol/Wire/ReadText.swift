@@ -96,7 +96,10 @@ package func text(_ frame: RawSpan, _ place: Range<Int>, _ field: StaticString =
     -> String
 {
     let text = frame.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> String? in
-        String(validating: UnsafeRawBufferPointer(rebasing: bytes[place]), as: UTF8.self)
+        let utf8 = UnsafeRawBufferPointer(rebasing: bytes[place])
+        // `validating` is several times slower than this check and `decoding`.
+        if utf8.reduce(0, |) < 0x80 { return String(decoding: utf8, as: UTF8.self) }
+        return String(validating: utf8, as: UTF8.self)
     }
     guard let text else { throw WireError(.invalidUTF8, at: place.lowerBound, field) }
     return text

@@ -49,7 +49,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
     package func handle(
         _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
     ) {
-        var dependencies: [CoordinatorRuntime<GroupShard>.Dependency] = []
+        var dependencies: [ShardState] = []
         var budget = DescriptionBudget()
         var response = ConsumerGroupDescribeResponse()
         response.groups = request.groupIds.uniqued { $0 }.map { group in
@@ -58,7 +58,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
             switch groups.runtime.shard(for: group, writes: false) {
             case .failure(let error): return Self.failure(of: group, error)
             case .success(let shard):
-                dependencies.append((shard, group))
+                dependencies.append(shard.state(of: group))
                 var described = shard.machine.describeConsumers(group)
                 if request.includeAuthorizedOperations {
                     described.authorizedOperations = AuthorizedOperations.group

@@ -38,7 +38,7 @@ package final class DeleteGroupsHandler: APIHandler {
 
     @_optimize(none)
     package func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
-        var dependencies: [CoordinatorRuntime<GroupShard>.Dependency] = []
+        var dependencies: [ShardState] = []
         var response = DeleteGroupsResponse()
         response.results = request.groupsNames.uniqued { $0 }.map { group in
             if group.isEmpty { return Self.result(of: group, .invalidGroupId) }
@@ -47,7 +47,7 @@ package final class DeleteGroupsHandler: APIHandler {
             case .success(let shard):
                 let error = shard.machine.delete(group)
                 groups.runtime.flush(shard)
-                dependencies.append((shard, group))
+                dependencies.append(shard.state(of: group))
                 return Self.result(of: group, error)
             }
         }

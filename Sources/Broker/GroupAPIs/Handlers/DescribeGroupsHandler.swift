@@ -47,7 +47,7 @@ package final class DescribeGroupsHandler: APIHandler {
 
     @_optimize(none)
     package func handle(_ request: DescribeGroupsRequest, _ reply: Reply<DescribeGroupsResponse>) {
-        var dependencies: [CoordinatorRuntime<GroupShard>.Dependency] = []
+        var dependencies: [ShardState] = []
         var budget = DescriptionBudget()
         var response = DescribeGroupsResponse()
         response.groups = request.groups.uniqued { $0 }.map { group in
@@ -55,7 +55,7 @@ package final class DescribeGroupsHandler: APIHandler {
             switch groups.runtime.shard(for: group, writes: false) {
             case .failure(let error): return Self.failure(of: group, error)
             case .success(let shard):
-                dependencies.append((shard, group))
+                dependencies.append(shard.state(of: group))
                 var described = shard.machine.describe(group, version: reply.version)
                 if request.includeAuthorizedOperations {
                     described.authorizedOperations = AuthorizedOperations.group

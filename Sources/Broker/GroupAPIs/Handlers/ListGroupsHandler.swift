@@ -49,7 +49,7 @@ package final class ListGroupsHandler: APIHandler {
             }
         }
         response.groups.sort(by: Self.isOrdered)
-        groups.runtime.respond(reply, response, after: shards.map { ($0, nil) })
+        groups.runtime.respond(reply, response, after: shards.map(\.wholeState))
     }
 
     private static func isOrdered(

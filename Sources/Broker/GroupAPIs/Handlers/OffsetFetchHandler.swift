@@ -67,13 +67,13 @@ package final class OffsetFetchHandler: APIHandler {
             }
             break
         }
-        var dependencies: [CoordinatorRuntime<GroupShard>.Dependency] = []
+        var dependencies: [ShardState] = []
         var response = OffsetFetchResponse()
         response.groups = zip(asked, shards).map { group, shard in
             switch shard {
             case .failure(let error): return Self.failure(of: group.groupId, error)
             case .success(let shard):
-                dependencies.append((shard, group.groupId))
+                dependencies.append(shard.state(of: group.groupId))
                 return shard.machine.fetchOffsets(
                     group, version: reply.version, requireStable: request.requireStable)
             }

@@ -62,7 +62,7 @@ package final class TxnOffsetCommitHandler: APIHandler {
             if isFenced == true { return reply.fail(.invalidProducerEpoch) }
             let response = shard.machine.commit(request, version: reply.version)
             groups.runtime.flush(shard)
-            groups.runtime.respond(reply, response, after: [(shard, request.groupId)])
+            groups.runtime.respond(reply, response, after: [shard.state(of: request.groupId)])
         }
     }
 

@@ -21,6 +21,7 @@ package final class LoopEnvironment {
     package var random: SeededGenerator
     let loopCount: Int
     let authorizer: (any Authorizer)?
+    private var coordinatorTopics: (groups: Topic?, transactions: Topic?) = (nil, nil)
     private var reports: CounterReports
     private var lastConnectionID: UInt64 = 0
 
@@ -37,6 +38,7 @@ package final class LoopEnvironment {
         routes = PeerRoutes(topology.image, broker.config)
         random = SeededGenerator(seed: seed)
         reports = CounterReports(now: now.instant)
+        findCoordinatorTopics()
     }
 
     package var now: Instant { turn.now.instant }
@@ -48,6 +50,19 @@ package final class LoopEnvironment {
         guard broker.topology.currentVersion != topology.version else { return }
         topology = broker.topology.current()
         routes = PeerRoutes(topology.image, broker.config)
+        findCoordinatorTopics()
+    }
+
+    private func findCoordinatorTopics() {
+        coordinatorTopics = (
+            topology.topic(named: CoordinatorKind.group.topic),
+            topology.topic(named: CoordinatorKind.transaction.topic)
+        )
+    }
+
+    /// The coordinator's topic in `topology`, without a lookup by name.
+    package func topic(of kind: CoordinatorKind) -> Topic? {
+        kind == .group ? coordinatorTopics.groups : coordinatorTopics.transactions
     }
 
     /// - Returns: when to call again, if there are unpublished counts.

@@ -50,7 +50,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
         let runtime = transactions.runtime
         var response = AddPartitionsToTxnResponse()
         response.resultsByTransaction = Array(repeating: AdditionResult(), count: request.transactions.count)
-        var dependencies: [CoordinatorRuntime<TransactionShard>.Dependency] = []
+        var dependencies: [ShardState] = []
         var pending = request.transactions.count + 1
         func partEnded(in runtime: CoordinatorRuntime<TransactionShard>) {
             pending -= 1
@@ -69,7 +69,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
                 if !changed.contains(where: { $0 === shard }) { changed.append(shard) }
                 transactions.add(addition, to: shard, reply.context) { [unowned runtime, addition] result in
                     response.resultsByTransaction[index] = result ?? addition.result(.notCoordinator)
-                    if result != nil { dependencies.append((shard, nil)) }
+                    if result != nil { dependencies.append(shard.wholeState) }
                     partEnded(in: runtime)
                 }
             }

@@ -39,14 +39,14 @@ package final class DescribeTransactionsHandler: APIHandler {
     @_optimize(none)
     package func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>)
     {
-        var dependencies: [CoordinatorRuntime<TransactionShard>.Dependency] = []
+        var dependencies: [ShardState] = []
         var response = DescribeTransactionsResponse()
         response.transactionStates = request.transactionalIds.uniqued { $0 }.map { id in
             if id.isEmpty { return .init(id, .invalidRequest) }
             switch transactions.runtime.shard(for: id, writes: false) {
             case .failure(let error): return .init(id, error)
             case .success(let shard):
-                dependencies.append((shard, id))
+                dependencies.append(shard.state(of: id))
                 return shard.machine.describe(id)
             }
         }

@@ -63,7 +63,7 @@ package final class ListTransactionsHandler: APIHandler {
         }
         let listing = TransactionListing(shards.map(\.machine), filter)
         loop.work.run(listing) { [unowned self] in
-            transactions.runtime.respond(reply, listing.response, after: shards.map { ($0, nil) })
+            transactions.runtime.respond(reply, listing.response, after: shards.map(\.wholeState))
         }
     }
 }
