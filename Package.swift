@@ -109,10 +109,11 @@ let modules: [Module] = [
     Module(layer: .broker, name: "Broker", optimization: .size,
          uses: handling + apis + ["Consensus", "Coordination", "Groups", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime"]),
 
-    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
+    Module(layer: .host, name: "Platform", optimization: .size, uses: ["Vocabulary", "CLinux"], packages: ["Logging"]),
+    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
          packages: ["Logging"]),
     Module(layer: .host, name: "Server", optimization: .off,
-         uses: ["Vocabulary", "CLinux", "CEvent", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Host"],
+         uses: ["Vocabulary", "CLinux", "CEvent", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host"],
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
@@ -121,11 +122,11 @@ let modules: [Module] = [
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Client"]),
-    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Host"],
+    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform"],
          packages: ["Histogram"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Loops", "Quorum", "Broker", "Host", "Server", "Admin", "ClientRuntime"],
+                "Metadata", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
     Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
@@ -159,7 +160,7 @@ let tests: [(name: String, uses: [String])] = [
     ("BrokerTests", apis + ["Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("HostTests", ["Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
+    ("HostTests", ["Platform", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
 
 /// Directories of data that tests read in place.

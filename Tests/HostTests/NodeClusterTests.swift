@@ -3,6 +3,7 @@ import Glibc
 import Host
 import Logging
 import Loops
+import Platform
 import Server
 import Testing
 

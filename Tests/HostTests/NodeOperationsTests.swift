@@ -2,6 +2,7 @@ import CLinux
 import Glibc
 import Logging
 import Loops
+import Platform
 import Quorum
 import Testing
 import Vocabulary

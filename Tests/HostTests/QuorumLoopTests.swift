@@ -2,6 +2,7 @@ import CLinux
 import Glibc
 import Host
 import Loops
+import Platform
 import Synchronization
 import Testing
 import Vocabulary

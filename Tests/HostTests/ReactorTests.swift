@@ -2,6 +2,7 @@ import CLinux
 import Glibc
 import Host
 import Loops
+import Platform
 import Ports
 import Server
 import Synchronization
@@ -89,7 +90,8 @@ import Vocabulary
     @Test func `half-sent frames take no more memory than is allowed, and whoever sends his whole gets through`() throws {
         let server = try TestServer(requestMemoryBytes: 16 << 20, lookMs: 300)
         let half = TestClient.frame("d", [UInt8](repeating: 1, count: 5 << 20)).prefix(3 << 20)
-        let others = try (0..<40).map { _ in try TestClient(port: server.port) }
+        // About three are closed every two checks, and the client may wait for all of them within its 10 s timeout.
+        let others = try (0..<14).map { _ in try TestClient(port: server.port) }
         let client = try TestClient(port: server.port)
         for size in [100, 60_000, 1 << 20, 1 << 20, 7 << 20] {
             let frame = TestClient.frame("e", [UInt8](repeating: 2, count: size))
@@ -98,6 +100,32 @@ import Vocabulary
             #expect(try client.receive(frame.count) == frame)
             #expect(server.requestBytes < 24 << 20)  // A read of each loop may go past what is free.
         }
+    }
+
+    @Test func `a connection that waited for memory gets time to use it`() throws {
+        let server = try TestServer(loops: 1, requestMemoryBytes: 64 << 10, lookMs: 250)
+        let clients = try (0..<4).map { _ in try TestClient(port: server.port) }
+        let (stalled, waiting, last, slow) = (clients[0], clients[1], clients[2], clients[3])
+        // Makes the current turn end with a check for overdue frames. What is sent meanwhile is read in the next.
+        func holdLoop() throws {
+            let count = server.seen.frames.load(ordering: .relaxed)
+            try slow.send(TestClient.frame("h", 260))
+            eventually { server.seen.frames.load(ordering: .relaxed) > count ? () : nil }
+        }
+        let small = TestClient.frame("e", [UInt8](repeating: 1, count: 70_000))
+        let large = TestClient.frame("d", [UInt8](repeating: 2, count: 1 << 20))
+        try stalled.send(Array(large[..<40_000]))
+        try waiting.send(Array(small[..<20_000]))
+        try last.send(Array(large[..<20_000]))
+        try holdLoop()
+        try stalled.send([2])
+        try holdLoop()
+        try waiting.send(Array(small[20_000...]))
+        try last.send([2])
+        // `stalled` is closed after the first of these turns, and `waiting` gets its memory in the second.
+        try holdLoop()
+        try holdLoop()
+        #expect(try waiting.receive(small.count) == small)
     }
 
     @Test func `closed connections give back what they had in memory`() throws {

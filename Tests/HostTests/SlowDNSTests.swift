@@ -1,5 +1,6 @@
 import Glibc
 import Loops
+import Platform
 import Synchronization
 import Testing
 import Vocabulary

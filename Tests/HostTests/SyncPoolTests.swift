@@ -1,4 +1,5 @@
 import Dispatch
+import Platform
 import Ports
 import SimulatedDisk
 import Synchronization

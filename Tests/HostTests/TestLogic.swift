@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import Loops
+import Platform
 import Ports
 import Server
 import Requests

@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import Loops
+import Platform
 import Server
 import Synchronization
 import Vocabulary

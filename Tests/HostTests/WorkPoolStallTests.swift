@@ -1,6 +1,7 @@
 import Glibc
 import Loops
 import Partitions
+import Platform
 import Testing
 import Vocabulary
 

@@ -1,4 +1,5 @@
 package import Loops
+import Platform
 
 /// What the control loop says of its start and its end, and who waits for that.
 package final class StartGate: Sendable {

@@ -4,6 +4,7 @@ import Glibc
 import Host
 package import Logging
 package import Loops
+import Platform
 import Ports
 import Synchronization
 import Vocabulary

@@ -2,6 +2,7 @@ import CLinux
 import Glibc
 import Host
 package import Loops
+import Platform
 import Ports
 package import Quorum
 import Synchronization

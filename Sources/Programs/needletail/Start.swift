@@ -3,6 +3,7 @@ import ClientRuntime
 import Glibc
 import Host
 import Logging
+import Platform
 import Server
 import Synchronization
 import Vocabulary

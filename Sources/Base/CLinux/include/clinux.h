@@ -15,6 +15,7 @@
 #define NT_ERROR 0x008u
 #define NT_HANGUP 0x010u
 #define NT_PEER_CLOSED 0x2000u
+#define NT_EDGE_TRIGGERED 0x80000000u
 
 /// `struct epoll_event` without the packing.
 typedef struct {

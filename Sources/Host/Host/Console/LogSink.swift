@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 package import Logging
+import Platform
 import Vocabulary
 
 /// Log lines on their way to standard error, written by a thread of their own: a loop never waits for a

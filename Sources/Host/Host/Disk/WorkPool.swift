@@ -1,5 +1,6 @@
 import Glibc
 package import Loops
+import Platform
 package import Vocabulary
 
 /// Runs what is too long for the loops (`Work`): a step of each in turn, first come, first served.

@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 import Partitions
+import Platform
 import Ports
 import Vocabulary
 

@@ -1,4 +1,5 @@
 import Loops
+import Platform
 import Synchronization
 import Vocabulary
 

@@ -1,4 +1,5 @@
 import Loops
+import Platform
 import Vocabulary
 
 /// The connections that a loop is making. Confined to its loop.

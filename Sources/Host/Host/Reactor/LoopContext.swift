@@ -1,6 +1,7 @@
 import Logging
 import Loops
 import Partitions
+package import Platform
 import Ports
 import Synchronization
 import Vocabulary
@@ -88,8 +89,18 @@ final class LoopContext: Sendable {
     func run(
         _ effects: [LoopEffect], dial: (Dial) -> Void = LoopContext.cannotDial, write: (SyncRequest) -> Bool = { _ in false }
     ) {
+        // A loop that is woken by the first message often runs before the second is posted, and sleeps again.
+        var loopsToWake: UInt64 = 0
+        defer {
+            while loopsToWake != 0 {
+                mailboxes[loopsToWake.trailingZeroBitCount].wake()
+                loopsToWake &= loopsToWake - 1
+            }
+        }
         for effect in effects {
             switch effect {
+            case .post(.data(let message, let loop)):
+                if mailboxes[loop.index].enqueue(.broker(message)) { loopsToWake |= loop.bit }
             case .post(let mail): post(mail)
             case .log(let line): logger.log(line)
             case .work(let request): workPool.run(request)

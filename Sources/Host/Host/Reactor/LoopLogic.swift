@@ -1,4 +1,5 @@
 package import Loops
+import Platform
 package import Vocabulary
 
 /// What a data loop or the quorum loop runs: the broker's side of its connections. Tests have small ones of

@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 import Loops
+import Platform
 import Vocabulary
 
 /// Connections that this loop makes: the host's name resolved off the loop, then its addresses tried one

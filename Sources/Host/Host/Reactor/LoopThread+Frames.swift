@@ -37,6 +37,7 @@ extension LoopThread {
             return context.memory.change(by: -lacking, endsPlace: true, at: now.instant)
         }
         connection.awaitsPlace = false
+        connection.seenCount = nil
         connection.placeBytes = connection.keptCount + lacking
         connection.takenBytes += lacking
         updateInterest(connection)
@@ -73,14 +74,14 @@ extension LoopThread {
 
     private func isOverdue(_ connection: SocketConnection) -> Bool {
         if let greetBy = connection.greetBy, greetBy <= now.instant { return true }
-        let seen = connection.seenCount
-        connection.seenCount = connection.keptCount
-        guard connection.keptCount > 0, let seen else { return false }
         // One that is not read waits for us. But a place is to be used, whoever is to blame that it is not.
         let isRead = connection.interest & NT_READABLE != 0
-        if connection.memory?.isShort ?? false {
-            return (isRead || connection.placeBytes > 0) && connection.keptCount - seen < Self.paceBytes
-        }
+        let mustProgress = isRead || connection.placeBytes > 0
+        // A connection that was waiting at the previous check may have been resumed only a moment ago.
+        let seen = connection.seenCount
+        connection.seenCount = mustProgress ? connection.keptCount : nil
+        guard connection.keptCount > 0, mustProgress, let seen else { return false }
+        if connection.memory?.isShort ?? false { return connection.keptCount - seen < Self.paceBytes }
         return isRead && now.instant - connection.lastActive >= Self.silentLooksMax * settings.lookNanoseconds
     }
 }

@@ -3,6 +3,7 @@ import Glibc
 import Logging
 import Loops
 import Partitions
+import Platform
 import Synchronization
 import Vocabulary
 
@@ -64,7 +65,7 @@ final class LoopThread<Logic: LoopLogic> {
         scratch = .allocate(byteCount: Self.sharedBytes, alignment: 4096)
         epoll = nt_epoll_create()
         if epoll < 0 { fatalError("epoll: \(String(cString: strerror(errno)))") }
-        watch(mailbox.descriptor, Self.mailboxWord)
+        watch(mailbox.descriptor, Self.mailboxWord, events: NT_READABLE | NT_EDGE_TRIGGERED)
         if !listeners.isEmpty { acceptor = Acceptor(listeners) }
         for (position, listener) in listeners.enumerated() {
             watch(listener.descriptor, Self.listenerWord | UInt64(position))
@@ -77,8 +78,8 @@ final class LoopThread<Logic: LoopLogic> {
         close(epoll)
     }
 
-    func watch(_ descriptor: Int32, _ word: UInt64) {
-        if nt_epoll_add(epoll, descriptor, NT_READABLE, word) != 0 {
+    func watch(_ descriptor: Int32, _ word: UInt64, events: UInt32 = NT_READABLE) {
+        if nt_epoll_add(epoll, descriptor, events, word) != 0 {
             fatalError("epoll: \(String(cString: strerror(errno)))")
         }
     }
@@ -195,7 +196,7 @@ final class LoopThread<Logic: LoopLogic> {
     }
 
     private func readMailbox() {
-        mailbox.drain(into: &inbox)
+        mailbox.take(into: &inbox)
         for message in inbox {
             switch message {
             case .broker(let message): logic.deliver(message, now: now)

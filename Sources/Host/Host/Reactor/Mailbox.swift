@@ -20,17 +20,27 @@ package final class Mailbox<Message: Sendable>: Sendable {
     deinit { close(descriptor) }
 
     package func post(_ message: Message) {
-        let wasEmpty = messages.withLock { waiting in
+        if enqueue(message) { wake() }
+    }
+
+    /// For a sender with several messages, which wakes the receiver after the last.
+    /// - Returns: whether the caller must call `wake`.
+    func enqueue(_ message: Message) -> Bool {
+        messages.withLock { waiting in
             waiting.append(message)
             return waiting.count == 1
         }
-        if wasEmpty { wake() }
     }
 
     /// Takes everything. `box` is emptied and its room is used for what comes next.
     package func drain(into box: inout [Message]) {
         var one: UInt64 = 0
         _ = read(descriptor, &one, 8)
+        take(into: &box)
+    }
+
+    /// `drain` without resetting the eventfd, for a receiver that watches it edge-triggered.
+    func take(into box: inout [Message]) {
         box.removeAll(keepingCapacity: true)
         var taken = box
         box = []

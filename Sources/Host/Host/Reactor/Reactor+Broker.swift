@@ -1,5 +1,6 @@
 package import Broker
 package import Loops
+import Platform
 import Synchronization
 import Upkeep
 import Vocabulary

@@ -3,6 +3,7 @@ import Glibc
 package import Logging
 package import Loops
 import Partitions
+import Platform
 package import Ports
 import Synchronization
 package import Vocabulary

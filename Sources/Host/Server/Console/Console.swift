@@ -4,6 +4,7 @@ import Host
 import Loops
 import Metadata
 import Partitions
+import Platform
 import Ports
 import Synchronization
 import Vocabulary

@@ -1,4 +1,5 @@
 package import Host
+import Platform
 import Vocabulary
 
 /// HTTP for operators: `GET /metrics`, `/health` and `/ready`, and admin commands by POST. One thread; not on a hot path.

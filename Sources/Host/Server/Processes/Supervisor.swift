@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 import Host
+import Platform
 import Vocabulary
 
 /// Runs a few programs side by side, passes on what they say, and stops them together.

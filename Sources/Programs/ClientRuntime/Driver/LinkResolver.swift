@@ -1,7 +1,7 @@
 import CLinux
 package import Client
 import Glibc
-import Host
+import Platform
 import Synchronization
 import Vocabulary
 

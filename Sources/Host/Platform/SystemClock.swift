@@ -1,5 +1,4 @@
 import CLinux
-import Loops
 package import Vocabulary
 
 /// The machine's clocks. Nobody above this room reads them.

@@ -31,7 +31,7 @@ package final class Monitor<State>: @unchecked Sendable {  // `state` is touched
     }
 
     /// Waits until `body` gives something.
-    func wait<Result>(_ body: (inout State) -> Result?) -> Result {
+    package func wait<Result>(_ body: (inout State) -> Result?) -> Result {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         while true {
@@ -50,6 +50,6 @@ package final class Monitor<State>: @unchecked Sendable {  // `state` is touched
         }
     }
 
-    func wakeOne() { pthread_cond_signal(changed) }
+    package func wakeOne() { pthread_cond_signal(changed) }
     package func wakeAll() { pthread_cond_broadcast(changed) }
 }

@@ -102,7 +102,7 @@ package final class ResolverPool: Sendable {
     }
 
     /// Drops all waiters. Running lookups are not waited for.
-    func stop() {
+    package func stop() {
         state.withLock { state in
             state.isStopped = true
             state.queue = []
