@@ -9,9 +9,11 @@ fetch    confluent-kafka reads 1 KiB records from the page cache, 16 KiB per par
 commit   16 confluent-kafka consumers commit offsets synchronously, each for its own group.
 set, get `needletail bench znode` of the new binary, 16 clients.
 
-The binaries alternate. Each ratio is new to old: the median of the rounds, then its 95% confidence interval (their
-range, below nine rounds). Two clusters of one binary can differ by a few percent for as long as they run, so use
---clusters to resolve less. CPU is that of all brokers per record or operation. Run it on an idle machine.
+The binaries alternate. Each ratio is new to old: the median of the rounds, then their range. CPU is that of
+all brokers per record or operation. Run it on an idle machine.
+
+Two clusters of one binary can differ by a few percent for as long as they run. To resolve less, use --clusters 6
+or more. Each pair of clusters then counts once, with its median, and a 95% confidence interval replaces the range.
 """
 
 import argparse
@@ -36,6 +38,7 @@ from processes import cpu_seconds
 
 PARTITIONS = 6
 CLIENTS = 16
+INTERVAL_SAMPLES_MIN = 6  # With fewer, even the range has less than 95% confidence.
 
 
 @dataclass(frozen=True)
@@ -189,10 +192,14 @@ def median_interval(ordered: list[float]) -> tuple[float, float]:
     return ordered[skipped], ordered[-1 - skipped]
 
 
-def cells(old: list[float], new: list[float], digits: int) -> str:
-    ratios = sorted(after / before for before, after in zip(old, new, strict=True))
+def cells(old: list[float], new: list[float], digits: int, clusters: int) -> str:
+    ratios = [after / before for before, after in zip(old, new, strict=True)]
+    low, high = min(ratios), max(ratios)
+    if clusters >= INTERVAL_SAMPLES_MIN:
+        rounds = len(ratios) // clusters
+        ratios = sorted(statistics.median(ratios[start : start + rounds]) for start in range(0, len(ratios), rounds))
+        low, high = median_interval(ratios)
     medians = f"{statistics.median(old):,.{digits}f} | {statistics.median(new):,.{digits}f}"
-    low, high = median_interval(ratios)
     return f"{medians} | {statistics.median(ratios):.2f} ({low:.2f} to {high:.2f})"
 
 
@@ -222,16 +229,20 @@ def main() -> None:
     for brokers in args.brokers:
         before: dict[str, list[Sample]] = {name: [] for name in args.only or workloads}
         after: dict[str, list[Sample]] = {name: [] for name in before}
+        binaries = [(args.old, before), (args.new, after)]
         for _ in range(args.clusters):
-            with started(args.old, brokers, args.dir) as old, started(args.new, brokers, args.dir) as new:
-                for name, baseline in before.items():
-                    for _ in range(args.rounds):
-                        sides = [(old, baseline), (new, after[name])]
-                        for cluster, samples in reversed(sides) if len(baseline) % 2 else sides:
-                            samples.append(workloads[name](cluster, args.seconds))
+            with ExitStack() as stack:
+                sides = [(stack.enter_context(started(path, brokers, args.dir)), found) for path, found in binaries]
+                for name in before:
+                    for index in range(args.rounds):
+                        for cluster, found in reversed(sides) if index % 2 else sides:
+                            found[name].append(workloads[name](cluster, args.seconds))
+            binaries.reverse()  # Neither binary is always the first to start and to run.
         for name, baseline in before.items():
-            rate = cells([s.per_second for s in baseline], [s.per_second for s in after[name]], 0)
-            cpu = cells([s.cpu_microseconds for s in baseline], [s.cpu_microseconds for s in after[name]], 2)
+            sets = (baseline, after[name])
+            old_rate, new_rate = ([sample.per_second for sample in samples] for samples in sets)
+            old_cpu, new_cpu = ([sample.cpu_microseconds for sample in samples] for samples in sets)
+            rate, cpu = cells(old_rate, new_rate, 0, args.clusters), cells(old_cpu, new_cpu, 2, args.clusters)
             print(f"| {brokers} | {name} | {rate} | {cpu} |", flush=True)
 
 

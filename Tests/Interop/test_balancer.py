@@ -133,7 +133,8 @@ def test_admin_requests_work_through_any_connection(cluster):
 
 def test_admin_changes_take_effect_while_a_broker_is_dead(cluster):
     fill(cluster.bootstrap, "orders", 300, partitions=3)
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0, "retry.backoff.max.ms": 200})
+    settings = {"log_level": 0, "retry.backoff.max.ms": 200, "socket.timeout.ms": 8000}
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap} | settings)
     partitions = [TopicPartition("orders", index) for index in range(3)]
 
     def until_done(call, *done):
@@ -141,7 +142,11 @@ def test_admin_changes_take_effect_while_a_broker_is_dead(cluster):
         deadline = time.monotonic() + 40
         while True:
             try:
-                return [future.result(15) for future in call().values()]
+                results = [future.result(15) for future in call().values()]
+                for partition in getattr(results[0], "topic_partitions", []):
+                    if partition.error:
+                        raise KafkaException(partition.error)
+                return results
             except KafkaException as exception:
                 name = exception.args[0].name()
                 if name in done:
@@ -168,13 +173,13 @@ def test_admin_changes_take_effect_while_a_broker_is_dead(cluster):
         change(step)
         victim.start()
         cluster.wait_in_sync()
+        assert [cluster.committed(name, "orders", 0) for name in "abcdef"] == [10 + step] * 6
 
     assert {"t1", "t2", "t3"} <= set(admin.list_topics(timeout=15).topics)
     (configs,) = until_done(lambda: admin.describe_configs([ConfigResource("topic", "orders")]))
     assert configs["retention.ms"].value == "3000000"
     earliest = until_done(lambda: admin.list_offsets(dict.fromkeys(partitions, OffsetSpec.earliest())))
     assert [found.offset for found in earliest] == [3] * 3
-    assert [cluster.committed(name, "orders", 0) for name in "abcdef"] == [13] * 6
 
 
 def test_records_without_acks_are_stored_although_their_producer_closes_at_once(cluster):

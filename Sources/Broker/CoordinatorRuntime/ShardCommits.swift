@@ -4,16 +4,16 @@ import Replication
 import Requests
 import Vocabulary
 
-/// Waits until shards' records are committed, and has a shard unloaded if they cannot be.
+/// Waits until shards' records are committed, and has a shard reloaded if they cannot be.
 final class ShardCommits {
     private static let responseTimeoutMs: Int32 = 5000
 
     private let writer: PartitionWriter
-    private let unload: (ShardLog) -> Void
+    private let reload: (ShardLog) -> Void
 
-    init(writer: PartitionWriter, unload: @escaping (ShardLog) -> Void) {
+    init(writer: PartitionWriter, reload: @escaping (ShardLog) -> Void) {
         self.writer = writer
-        self.unload = unload
+        self.reload = reload
     }
 
     func respond(_ reply: UntypedReply, _ response: EncodedResponse, after states: [ShardState]) {
@@ -39,9 +39,9 @@ final class ShardCommits {
         if pending.isEmpty { return completion(nil) }
         let waiter = CommitCallback { [unowned self, pending] failure in
             if failure?.code == .requestTimedOut { return completion(.coordinatorNotAvailable) }
-            if let failure { unload(pending[failure.tag].log) }
+            if let failure { reload(pending[failure.tag].log) }
             // In another leader epoch, the committed offsets may hold other records.
-            for (log, _) in pending where !log.isStillLed { unload(log) }
+            for (log, _) in pending where !log.isStillLed { reload(log) }
             completion(pending.allSatisfy { $0.log.isCurrent } ? nil : .notCoordinator)
         }
         for (tag, (log, end)) in pending.enumerated() {

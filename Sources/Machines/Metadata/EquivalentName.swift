@@ -24,7 +24,7 @@ extension ClusterImage {
 extension TopicName {
     /// The topic that an earlier coordinator meant. It accepted and stored U+212A KELVIN SIGN in place of `K`.
     package static func repaired(_ stored: String) -> String {
-        // The sign takes three bytes, so a longer name is no topic's and need not be read.
+        // U+212A is three bytes in UTF-8, so a name above three times the limit cannot be a valid topic name.
         if stored.utf8.count > 3 * lengthMax || stored.utf8.allSatisfy({ $0 < 0x80 }) { return stored }
         return String(String.UnicodeScalarView(stored.unicodeScalars.map { $0.value == 0x212A ? "K" : $0 }))
     }

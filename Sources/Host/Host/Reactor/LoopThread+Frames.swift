@@ -37,10 +37,12 @@ extension LoopThread {
             return context.memory.change(by: -lacking, endsPlace: true, at: now.instant)
         }
         connection.awaitsPlace = false
-        connection.seenCount = nil
+        // The next check judges its progress only if that leaves it enough time.
+        let hasTime = nextLook - now.instant >= settings.lookNanoseconds / 2
+        connection.seenCount = hasTime ? connection.keptCount : nil
         connection.placeBytes = connection.keptCount + lacking
         connection.takenBytes += lacking
-        updateInterest(connection)
+        read(connection)
     }
 
     /// Tells how much the connection holds now.
