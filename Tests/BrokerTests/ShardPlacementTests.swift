@@ -55,6 +55,59 @@ struct ShardPlacementTests {
         #expect(described.allSatisfy { $0.groupState == "Empty" })
     }
 
+    private func commit(_ count: Int, to group: Int, from client: LoopHarness.Peer) throws {
+        for offset in 0..<Int64(count) {
+            let response = try harness.ask(
+                makeCommit(groups[group], offset: offset), version: 9, from: client)
+            #expect(response.firstError == ErrorCode.none)
+        }
+    }
+
+    @Test func `a connection moves after eight consecutive requests to one other loop`() throws {
+        let client = harness.connect()
+        for (group, count) in [(0, 9), (1, 7), (2, 7), (1, 7)] {
+            try commit(count, to: group, from: client)
+            #expect(client.connection.targetLoop == nil)
+        }
+        try commit(1, to: 4, from: client)
+        #expect(client.connection.targetLoop == LoopID(1))
+        _ = try harness.ask(ListGroupsRequest(), from: client)
+        #expect(client.connection.targetLoop == nil)
+    }
+
+    @Test(arguments: [true, false])
+    func `a connection that has produced or fetched never moves`(produces: Bool) throws {
+        let topic = try #require(harness.loops[0].loop.topology.topic(named: "orders"))
+        let client = harness.connect()
+        try commit(8, to: 1, from: client)
+        if produces {
+            _ = try harness.ask(makeProduce(topic, makeBatch(["a"]), partition: 0), from: client)
+        } else {
+            _ = try harness.ask(makeFetch(topic, 0, from: 0), version: 12, from: client)
+        }
+        #expect(client.connection.targetLoop == nil)
+        try commit(20, to: 1, from: client)
+        #expect(client.connection.targetLoop == nil)
+    }
+
+    @Test func `a moved connection keeps its identity, and is slow to move again`() throws {
+        let connection = harness.connect().connection
+        connection.client.origin = RequestOrigin(
+            kind: .peer, principal: Principal("User:ann"), listener: "PLAINTEXT", address: "192.0.2.1",
+            connection: connection.client.origin.connection, intendedBroker: BrokerID(3))
+        let origin = harness.loops[0].release(connection)
+        let client = harness.adopt(
+            harness.loops[1].adopt(origin, peer: "127.0.0.1", now: harness.now), loop: 1)
+        #expect(harness.loops.map(\.services.connections.count) == [0, 1, 0])
+
+        let moved = client.connection.client.origin
+        #expect(moved.kind == .peer && moved.principal == Principal("User:ann"))
+        #expect(moved.address == "192.0.2.1" && moved.intendedBroker == BrokerID(3))
+        #expect(harness.loops[1].services.connections[moved.connection] === client.connection)
+        try commit(20, to: 2, from: client)
+        #expect(client.connection.targetLoop == nil)
+    }
+
     @Test func `a repeated group gets the offsets of all its entries`() throws {
         let client = harness.connect()
         try commitEverywhere(from: client)

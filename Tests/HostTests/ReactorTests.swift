@@ -128,6 +128,27 @@ import Vocabulary
         #expect(try waiting.receive(small.count) == small)
     }
 
+    @Test func `a connection moves between loops without losing bytes or its place in the limits`() throws {
+        let server = try TestServer(loops: 3)
+        do {
+            let client = try TestClient(port: server.port)
+            for round in 1...30 {
+                // It may not move while part of a frame is buffered, or while the socket is full.
+                let request = TestClient.frame("m", round % 3)
+                let next = TestClient.frame("n", round % 10 == 0 ? 16 << 20 : 1)
+                try client.send(request + next[..<6])
+                #expect(try client.receive(request.count) == request)
+                try client.send(Array(next[6...]))
+                let count = round % 10 == 0 ? 16 << 20 : 1
+                #expect(try client.receive(count).count == count)
+                eventually { server.seen.moved.load(ordering: .relaxed) == round ? () : nil }
+            }
+            #expect(server.limits.count == 1 && server.seen.closed.load(ordering: .relaxed) == 0)
+        }
+        eventually { server.limits.count == 0 ? () : nil }
+        #expect(server.requestBytes == 0)
+    }
+
     @Test func `closed connections give back what they had in memory`() throws {
         let server = try TestServer(requestMemoryBytes: 1 << 20)
         var clients = try (0..<10).map { _ in try TestClient(port: server.port) }

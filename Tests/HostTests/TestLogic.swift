@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import Loops
+import Partitions
 import Platform
 import Ports
 import Server
@@ -12,7 +13,8 @@ import Vocabulary
 
 /// A logic small enough to see through. A frame's first byte says what is wanted: `e` echoes the frame, `d`
 /// is not answered, `q` closes behind the answers before it, `n` answers a number of bytes, `f` a region of
-/// the test's file (position and count follow), `h` holds the loop for so many milliseconds.
+/// the test's file (position and count follow), `h` holds the loop for so many milliseconds, `m` echoes the frame
+/// and moves the connection to the loop with that index.
 final class TestLogic: LoopLogic {
     /// What tests look at, from outside.
     final class Seen: Sendable {
@@ -20,6 +22,7 @@ final class TestLogic: LoopLogic {
         let bursts = Atomic(0)
         let opened = Atomic(0)
         let closed = Atomic(0)
+        let moved = Atomic(0)
     }
 
     private let seen: Seen
@@ -71,6 +74,9 @@ final class TestLogic: LoopLogic {
         }
         switch frame[4] {
         case UInt8(ascii: "e"): connection.output.append(frame)
+        case UInt8(ascii: "m"):
+            connection.output.append(frame)
+            connection.targetLoop = LoopID(number(0))
         case UInt8(ascii: "q"): connection.close()
         case UInt8(ascii: "h"): usleep(UInt32(number(0)) * 1000)
         case UInt8(ascii: "n"):
@@ -87,6 +93,12 @@ final class TestLogic: LoopLogic {
     }
 
     func closed(_ connection: BrokerConnection) { seen.closed.add(1, ordering: .relaxed) }
+    func release(_ connection: BrokerConnection) -> RequestOrigin { .local }
+    func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection {
+        nextID += 1
+        seen.moved.add(1, ordering: .relaxed)
+        return BrokerConnection(id: nextID, listener: origin.listener, peer: peer)
+    }
     func deliver(_ message: DataMessage, now: Moment) {}
     func advance(to now: Moment) -> Instant? { nil }
     func takeOutbound() -> [LoopEffect] { [] }

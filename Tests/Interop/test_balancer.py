@@ -4,16 +4,24 @@ import itertools
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
 
+import kafka
 import pytest
-from confluent_kafka import ConsumerGroupTopicPartitions, IsolationLevel, KafkaException, Producer, TopicPartition
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    IsolationLevel,
+    Producer,
+    TopicPartition,
+)
 from confluent_kafka.admin import (
     AdminClient,
     AlterConfigOpType,
     ConfigEntry,
     ConfigResource,
     NewPartitions,
-    NewTopic,
     OffsetSpec,
 )
 
@@ -27,10 +35,6 @@ from test_groups import PROPERTIES, fill, with_aiokafka, with_confluent, with_co
 
 TIMEOUTS = {"broker.session.timeout.ms": 2000, "broker.heartbeat.interval.ms": 400}
 SHARDS = {"offsets.topic.num.partitions": 6, "transaction.state.log.num.partitions": 6, "num.network.threads": 3}
-TRANSIENT = {
-    "_TRANSPORT", "_TIMED_OUT", "REQUEST_TIMED_OUT", "NOT_LEADER_FOR_PARTITION", "LEADER_NOT_AVAILABLE",
-    "NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS",
-}
 
 
 @pytest.fixture
@@ -131,55 +135,67 @@ def test_admin_requests_work_through_any_connection(cluster):
     eventually(lambda: any(series in http_get(s, "/metrics")[1] for s in cluster.servers), what="the error count")
 
 
+def with_admin(cluster, call):
+    """Repeats a call that meets a dead broker.
+
+    Uses kafka-python, because librdkafka's admin client keeps a removed broker in its coordinator cache, and hangs.
+    """
+    deadline = time.monotonic() + 40
+    while True:
+        try:
+            with kafka.KafkaAdminClient(bootstrap_servers=cluster.bootstrap, request_timeout_ms=5000) as admin:
+                return call(admin)
+        except kafka.errors.KafkaError as error:
+            if not error.retriable or time.monotonic() > deadline:
+                raise
+            time.sleep(0.1)
+
+
 def test_admin_changes_take_effect_while_a_broker_is_dead(cluster):
     fill(cluster.bootstrap, "orders", 300, partitions=3)
-    settings = {"log_level": 0, "retry.backoff.max.ms": 200, "socket.timeout.ms": 8000}
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap} | settings)
-    partitions = [TopicPartition("orders", index) for index in range(3)]
+    partitions = [kafka.TopicPartition("orders", index) for index in range(3)]
 
-    def until_done(call, *done):
-        """Repeats a call that meets the dead broker. `done` lists the errors of a repeat after a lost response."""
-        deadline = time.monotonic() + 40
-        while True:
-            try:
-                results = [future.result(15) for future in call().values()]
-                for partition in getattr(results[0], "topic_partitions", []):
-                    if partition.error:
-                        raise KafkaException(partition.error)
-                return results
-            except KafkaException as exception:
-                name = exception.args[0].name()
-                if name in done:
-                    return None
-                if name not in TRANSIENT or time.monotonic() > deadline:
-                    raise
-                time.sleep(0.1)
-
-    def change(step):
-        until_done(lambda: admin.create_topics([NewTopic(f"t{step}", 1, 2)]), "TOPIC_ALREADY_EXISTS")
-        entry = ConfigEntry("retention.ms", f"{step}000000", incremental_operation=AlterConfigOpType.SET)
-        resource = ConfigResource("topic", "orders", incremental_configs=[entry])
-        until_done(lambda: admin.incremental_alter_configs([resource]))
-        for index in range(3):
-            target = [TopicPartition("orders", index, step)]
-            (deleted,) = until_done(lambda target=target: admin.delete_records(target, operation_timeout=5))
-            assert deleted.low_watermark == step
-        for name in "abcdef":
-            group = ConsumerGroupTopicPartitions(name, [TopicPartition("orders", 0, 10 + step)])
-            until_done(lambda group=group: admin.alter_consumer_group_offsets([group]))
+    def change(step, admin):
+        with suppress(kafka.errors.TopicAlreadyExistsError):  # An earlier attempt may have created it.
+            admin.create_topics([kafka.admin.NewTopic(f"t{step}", 1, 2)])
+        resource = kafka.admin.ConfigResource("TOPIC", "orders", {"retention.ms": f"{step}000000"})
+        assert admin.alter_configs([resource], raise_on_unknown=False)["topic"]["orders"] == "OK"
+        deleted = admin.delete_records(dict.fromkeys(partitions, step))
+        assert [found["low_watermark"] for found in deleted.values()] == [step] * 3
+        for group in "abcdef":
+            offsets = {partitions[0]: kafka.OffsetAndMetadata(10 + step, "", -1)}
+            (error,) = admin.alter_group_offsets(group, offsets).values()
+            if error is not kafka.errors.NoError:
+                raise error
 
     for step, victim in enumerate(cluster.servers, 1):
         victim.kill()
-        change(step)
+        with_admin(cluster, partial(change, step))
         victim.start()
         cluster.wait_in_sync()
-        assert [cluster.committed(name, "orders", 0) for name in "abcdef"] == [10 + step] * 6
+        assert f"t{step}" in cluster.topics(victim)
+        assert f"retention.ms={step}000000" in "".join(cluster.tool("topic", "describe", "orders").split())
+        assert [cluster.committed(group, "orders") for group in "abcdef"] == [10 + step] * 6
+        assert sum(map(len, cluster.values("orders").values())) == 300 - 3 * step
 
-    assert {"t1", "t2", "t3"} <= set(admin.list_topics(timeout=15).topics)
-    (configs,) = until_done(lambda: admin.describe_configs([ConfigResource("topic", "orders")]))
-    assert configs["retention.ms"].value == "3000000"
-    earliest = until_done(lambda: admin.list_offsets(dict.fromkeys(partitions, OffsetSpec.earliest())))
-    assert [found.offset for found in earliest] == [3] * 3
+
+def test_connections_move_to_their_coordinators_loop_without_a_failed_commit(cluster):
+    fill(cluster.bootstrap, "orders", 0, partitions=1)
+
+    def commit(group):
+        with Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group}) as consumer:
+            with_retries(lambda: consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False))
+            for offset in range(1, 41):
+                consumer.commit(offsets=[TopicPartition("orders", 0, offset)], asynchronous=False)
+            return consumer.committed([TopicPartition("orders", 0)], 10)[0].offset
+
+    def total(name):
+        return sum(metric(server, name) for server in cluster.servers)
+
+    with ThreadPoolExecutor(18) as pool:
+        assert list(pool.map(commit, [f"group-{index}" for index in range(18)])) == [40] * 18
+    eventually(lambda: total("broker_connections_moved_total") > 0, what="a moved connection")
+    assert total("broker_connections_refused_total") == 0
 
 
 def test_records_without_acks_are_stored_although_their_producer_closes_at_once(cluster):

@@ -70,6 +70,19 @@ package final class DataLoop {
         finishCall()
     }
 
+    /// The connection moves to its `targetLoop`, which passes the result to `adopt`.
+    package func release(_ connection: BrokerConnection) -> RequestOrigin {
+        connection.isClosed = true
+        services.peers.closed(connection)
+        defer { finishCall() }
+        return services.connections.release(connection)
+    }
+
+    package func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection {
+        loop.begin(at: now)
+        return services.connections.adopt(origin, address: peer)
+    }
+
     // MARK: - Messages and time
 
     package func deliver(_ message: DataMessage, now: Moment) {

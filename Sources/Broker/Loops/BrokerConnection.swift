@@ -1,3 +1,4 @@
+package import Partitions
 package import Vocabulary
 
 /// One client's connection as the broker sees it: what it asked, in order, and what it still has to be sent.
@@ -53,6 +54,8 @@ package final class BrokerConnection {
     static let requestsInFlightMax: UInt64 = 512
     /// It has more in hand than a turn allows.
     package var awaitsTurn = false
+    /// The data loop that the host may move it to, once no request or response is in progress.
+    package var targetLoop: LoopID?
 
     package init(id: UInt64, listener: String, peer: String) {
         self.id = id

@@ -7,6 +7,7 @@ package import Vocabulary
 package struct LoopCounters: Sendable {
     package var connectionsOpened: UInt64 = 0
     package var connectionsClosed: UInt64 = 0
+    package var connectionsMoved: UInt64 = 0
     /// Closed by us: broken frames, limits.
     package var connectionsRefused: UInt64 = 0
     /// Record batch bytes taken from producers.

@@ -52,6 +52,8 @@ final class InPlaceEndpoint<Handler: InPlaceHandler>: APIEndpoint {
         _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ connection: BrokerConnection,
         _ sequence: UInt64
     ) throws(WireError) {
+        connection.client.affinity.pin()
+        connection.targetLoop = nil
         var denial: ErrorCode?
         if let authorizer = services.loop.authorizer { denial = try authorize(body, context, authorizer) }
         try handler.handle(
@@ -106,19 +108,22 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
                 return Handler.reply(to: request, context, by: services.responder).fail(error)
             }
         }
-        route(request, context) { Array(body[..<at]) }
+        let otherLoop = route(request, context) { Array(body[..<at]) }
+        connection.client.affinity.noteRequest(to: otherLoop)
+        connection.targetLoop = connection.client.affinity.target
     }
 
     func post(_ body: [UInt8], _ context: RequestContext) {
         var at = 0
         do throws(WireError) {
-            route(try Request(body.span.bytes, &at, version: context.version), context) { body }
+            _ = route(try Request(body.span.bytes, &at, version: context.version), context) { body }
         } catch {
             invariantFailed("an internal \(Request.self) does not decode: \(error)")
         }
     }
 
-    private func route(_ request: Request, _ context: RequestContext, body: () -> [UInt8]) {
+    /// - Returns: the other data loop, if the whole request went to one.
+    private func route(_ request: Request, _ context: RequestContext, body: () -> [UInt8]) -> LoopID? {
         let route = Handler.route(request, with: Router(loop: services.loop, context: context))
         if let error = route.rejection {
             Handler.reply(to: request, context, by: services.responder).fail(error)
@@ -126,7 +131,9 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
             send(request, context, in: split, route.forwarding)
         } else {
             send(request, context, to: route.destination, route.forwarding, body: body)
+            if case .loop(let index) = route.destination { return LoopID(index) }
         }
+        return nil
     }
 
     private func send(

@@ -23,10 +23,32 @@ package final class ClientConnections {
     }
 
     package func open(listener: String, address: String) -> BrokerConnection {
+        loop.counters.connectionsOpened += 1
+        return add(listener: listener, address: address)
+    }
+
+    /// Takes over a connection that another loop has released.
+    package func adopt(_ origin: RequestOrigin, address: String) -> BrokerConnection {
+        let connection = add(listener: origin.listener, address: address)
+        connection.client.origin = RequestOrigin(
+            kind: origin.kind, principal: origin.principal, listener: origin.listener,
+            address: origin.address,
+            connection: connection.client.origin.connection, intendedBroker: origin.intendedBroker)
+        connection.client.affinity = LoopAffinity(hasMoved: true)
+        loop.counters.connectionsMoved += 1
+        return connection
+    }
+
+    /// Gives up an idle connection that moves to another loop.
+    package func release(_ connection: BrokerConnection) -> RequestOrigin {
+        connections[connection.id] = nil
+        return connection.client.origin
+    }
+
+    private func add(listener: String, address: String) -> BrokerConnection {
         let connection = loop.makeConnection(listener: listener, address: address, isOutbound: false)
         connection.outputMax = Self.outputBytesMax
         connections[connection.id] = connection
-        loop.counters.connectionsOpened += 1
         return connection
     }
 

@@ -19,6 +19,7 @@ package final class ClientState {
     /// This broker opened the connection, to another broker.
     package let isOutbound: Bool
     var produceTopologyVersion: UInt64 = 0
+    var affinity: LoopAffinity = LoopAffinity()
     var spent: TurnShares.Spent = TurnShares.Spent()
     private var lastClientID: String = ""
 

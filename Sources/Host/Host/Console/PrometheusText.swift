@@ -29,6 +29,7 @@ package enum PrometheusText {
             &text, "broker_fetch_errors_total", "Partition and request errors in Fetch responses.", sum(\.fetchErrors))
         counter(&text, "broker_connections_opened_total", "Connections accepted.", sum(\.connectionsOpened))
         counter(&text, "broker_connections_closed_total", "Connections closed.", sum(\.connectionsClosed))
+        counter(&text, "broker_connections_moved_total", "Connections moved to the data loop of their coordinator.", sum(\.connectionsMoved))
         counter(
             &text, "broker_connections_refused_total", "Connections closed for an invalid request or an exceeded limit.",
             sum(\.connectionsRefused))

@@ -15,6 +15,9 @@ package protocol LoopLogic: AnyObject, SendableMetatype {
     /// - Returns: how many bytes are done with. The rest is kept, and comes again with more behind it.
     func received(_ connection: BrokerConnection, _ bytes: UnsafeMutableRawBufferPointer, now: Moment) -> Int
     func closed(_ connection: BrokerConnection)
+    /// Called instead of `closed` when a connection moves to its `targetLoop`, whose `adopt` receives the result.
+    func release(_ connection: BrokerConnection) -> RequestOrigin
+    func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection
     func deliver(_ message: Message, now: Moment)
     func advance(to now: Moment) -> Instant?
     func takeDirty() -> [BrokerConnection]
@@ -38,6 +41,14 @@ extension LoopLogic {
         invariantFailed("failure of an unknown outbound connection: \(failure.reason)")
     }
 
+    package func release(_ connection: BrokerConnection) -> RequestOrigin {
+        invariantFailed("this loop's connections cannot move")
+    }
+
+    package func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection {
+        invariantFailed("connections cannot move to this loop")
+    }
+
     package func shutdown(now: Moment) {}
 }
 
@@ -55,6 +66,7 @@ enum HostMessage<Message: Sendable>: Sendable {
     case broker(Message)
     /// A connection that loop 0 accepted for this loop.
     case adopt(descriptor: Int32, listener: OpenListener, peer: String, port: UInt16)
+    case moved(MovedConnection)
     /// The addresses of a host that this loop wants to connect to.
     case resolved(dial: UInt32, Result<[String], ResolverPool.Failure>)
     /// There is room in memory for so many bytes that the connection's frame lacks.

@@ -160,6 +160,7 @@ final class LoopThread<Logic: LoopLogic> {
     private func sendAndResume(_ connection: SocketConnection) {
         send(connection)
         if connection.broker.hostIndex >= 0 { resume(connection) }
+        if let target = connection.broker.targetLoop, connection.isIdle, !isFinishing { move(connection, to: target) }
     }
 
     private func sendToQueued() {
@@ -202,6 +203,7 @@ final class LoopThread<Logic: LoopLogic> {
             case .broker(let message): logic.deliver(message, now: now)
             case .adopt(let descriptor, let listener, let peer, let port):
                 adopt(descriptor, listener: listener, peer: peer, port: port)
+            case .moved(let moved): adopt(moved)
             case .resolved(let dial, let addresses): resolved(dial, addresses)
             case .placed(let key, let lacking): placed(key, lacking)
             case .warmed(let key):
@@ -231,6 +233,26 @@ final class LoopThread<Logic: LoopLogic> {
             connection.greetBy = now.instant.adding(milliseconds: milliseconds)
         }
         if nt_epoll_add(epoll, descriptor, connection.interest, connection.key.word) != 0 { drop(connection) }
+    }
+
+    private func move(_ connection: SocketConnection, to target: LoopID) {
+        guard nt_epoll_remove(epoll, connection.descriptor) == 0 else { return drop(connection) }
+        let broker = connection.broker
+        broker.hostIndex = -1
+        connections.remove(connection)
+        let moved = MovedConnection(
+            descriptor: connection.descriptor, origin: logic.release(broker), peer: broker.peer,
+            peerPort: broker.peerPort, limits: connection.limits, memory: connection.memory)
+        context.mailboxes[target.index].post(.moved(moved))
+    }
+
+    private func adopt(_ moved: MovedConnection) {
+        let broker = logic.adopt(moved.origin, peer: moved.peer, now: now)
+        broker.peerPort = moved.peerPort
+        let connection = insert(moved.descriptor, broker, limits: moved.limits, memory: moved.memory)
+        if isFinishing || nt_epoll_add(epoll, moved.descriptor, connection.interest, connection.key.word) != 0 {
+            drop(connection)
+        }
     }
 
     func insert(

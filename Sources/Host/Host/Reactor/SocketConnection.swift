@@ -58,5 +58,11 @@ final class SocketConnection {
         lastActive = now
     }
 
+    /// Open and readable, with no request, response or memory in use.
+    var isIdle: Bool {
+        broker.hostIndex >= 0 && broker.wantsRead && !broker.hasRepliesOutstanding && broker.output.isEmpty
+            && storage.count == 0 && takenBytes == 0
+    }
+
     var kept: UnsafeMutableRawBufferPointer { UnsafeMutableRawBufferPointer(rebasing: storage[..<keptCount]) }
 }

@@ -1,0 +1,11 @@
+import Loops
+
+/// An idle connection on its way from one data loop to another. It still counts against its limits.
+struct MovedConnection: Sendable {
+    let descriptor: Int32
+    let origin: RequestOrigin
+    let peer: String
+    let peerPort: UInt16
+    let limits: ConnectionLimits?
+    let memory: RequestMemory?
+}
