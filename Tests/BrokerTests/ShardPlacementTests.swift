@@ -104,8 +104,10 @@ struct ShardPlacementTests {
         #expect(moved.kind == .peer && moved.principal == Principal("User:ann"))
         #expect(moved.address == "192.0.2.1" && moved.intendedBroker == BrokerID(3))
         #expect(harness.loops[1].services.connections[moved.connection] === client.connection)
-        try commit(20, to: 2, from: client)
+        try commit(999, to: 2, from: client)
         #expect(client.connection.targetLoop == nil)
+        try commit(1, to: 2, from: client)
+        #expect(client.connection.targetLoop == LoopID(2))
     }
 
     @Test func `a repeated group gets the offsets of all its entries`() throws {

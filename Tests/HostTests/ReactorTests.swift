@@ -128,7 +128,7 @@ import Vocabulary
         #expect(try waiting.receive(small.count) == small)
     }
 
-    @Test func `a connection moves between loops without losing bytes or its place in the limits`() throws {
+    @Test func `a connection moves between loops without losing bytes, and stays counted against the limits`() throws {
         let server = try TestServer(loops: 3)
         do {
             let client = try TestClient(port: server.port)
@@ -147,6 +147,18 @@ import Vocabulary
         }
         eventually { server.limits.count == 0 ? () : nil }
         #expect(server.requestBytes == 0)
+    }
+
+    @Test func `a loop without connections runs until the others have closed theirs`() throws {
+        let server = try TestServer()
+        let client = try TestClient(port: server.port)
+        let move = TestClient.frame("m", 1)
+        try client.send(move + TestClient.frame("h", 300))
+        eventually { server.seen.frames.load(ordering: .relaxed) == 2 ? () : nil }
+        #expect(server.finish())
+        #expect(try client.receive(move.count) == move)
+        #expect(client.isClosedByPeer())
+        #expect(server.seen.earlyExits.load(ordering: .relaxed) == 0)
     }
 
     @Test func `closed connections give back what they had in memory`() throws {

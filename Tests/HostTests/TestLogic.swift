@@ -23,6 +23,8 @@ final class TestLogic: LoopLogic {
         let opened = Atomic(0)
         let closed = Atomic(0)
         let moved = Atomic(0)
+        /// Loops that exited while another still had a connection.
+        let earlyExits = Atomic(0)
     }
 
     private let seen: Seen
@@ -98,6 +100,11 @@ final class TestLogic: LoopLogic {
         nextID += 1
         seen.moved.add(1, ordering: .relaxed)
         return BrokerConnection(id: nextID, listener: origin.listener, peer: peer)
+    }
+    func shutdown(now: Moment) {
+        if seen.closed.load(ordering: .relaxed) < seen.opened.load(ordering: .relaxed) {
+            seen.earlyExits.add(1, ordering: .relaxed)
+        }
     }
     func deliver(_ message: DataMessage, now: Moment) {}
     func advance(to now: Moment) -> Instant? { nil }

@@ -70,7 +70,7 @@ package final class DataLoop {
         finishCall()
     }
 
-    /// The connection moves to its `targetLoop`, which passes the result to `adopt`.
+    /// Removes a connection that moves to its `targetLoop`. Pass the result to that loop's `adopt`.
     package func release(_ connection: BrokerConnection) -> RequestOrigin {
         connection.isClosed = true
         services.peers.closed(connection)

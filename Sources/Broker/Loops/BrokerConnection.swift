@@ -21,7 +21,7 @@ package final class BrokerConnection {
 
     /// The host sends what is queued, then closes.
     package private(set) var isClosing = false
-    /// The host has closed it; late answers are dropped.
+    /// The host has closed it, or moved it to another loop; late answers are dropped.
     package var isClosed = false { didSet { if isClosed { workClient.leave() } } }
     /// False while the peer owes us (it sends requests faster than it takes answers), and while its next request must
     /// wait for those before it. The host then reads no more.

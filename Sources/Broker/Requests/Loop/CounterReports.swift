@@ -23,7 +23,7 @@ struct CounterReports {
 
     /// - Returns: when to do it again, if something has been counted since.
     mutating func publish(_ counters: LoopCounters, now: Instant, _ publish: () -> Void) -> Instant? {
-        let changes = counters.changes + counters.connectionsOpened + counters.connectionsClosed
+        let changes = counters.changes + counters.connectionsOpened + counters.connectionsClosed + counters.connectionsMoved
         if changes == changesPublished { return nil }
         let due = publishedAt.adding(milliseconds: Self.publishedEveryMs)
         guard now >= due else { return due }

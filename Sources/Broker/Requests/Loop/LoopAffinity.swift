@@ -23,6 +23,6 @@ struct LoopAffinity {
         loop = other
     }
 
-    /// Keeps the connection on its loop, which has its fetch sessions and the order of its batches.
+    /// Prevents moves: fetch sessions and produce ordering are per loop.
     mutating func pin() { isPinned = true }
 }

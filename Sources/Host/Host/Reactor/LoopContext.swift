@@ -42,6 +42,8 @@ final class LoopContext: Sendable {
     let resolverPool: ResolverPool
     let logger: Logger
     let gate = StartGate()
+    /// The data loops that have closed all their connections during shutdown.
+    private let drainedLoops = Atomic<UInt64>(0)
     /// When these loops last advanced their timers, in nanoseconds of the monotonic clock.
     let controlRanAt = Atomic(SystemClock.instant().nanoseconds)
     let quorumRanAt = Atomic(SystemClock.instant().nanoseconds)
@@ -113,6 +115,16 @@ final class LoopContext: Sendable {
                 pagePool.move(.init(.write, disk: disk, file: range.file, position: range.position, count: range.count))
             }
         }
+    }
+
+    /// Notes that a data loop has no connections left. It must keep running, because requests from the others may
+    /// need its coordinator shards.
+    /// - Returns: whether all data loops may exit.
+    func loopDrained(_ id: LoopID) -> Bool {
+        let (before, after) = drainedLoops.bitwiseOr(id.bit, ordering: .acquiringAndReleasing)
+        guard after.nonzeroBitCount == mailboxes.count else { return false }
+        if before != after { for mailbox in mailboxes { mailbox.wake() } }
+        return true
     }
 
     /// Has the pool write and sync what is wanted.

@@ -37,12 +37,10 @@ extension LoopThread {
             return context.memory.change(by: -lacking, endsPlace: true, at: now.instant)
         }
         connection.awaitsPlace = false
-        // The next check judges its progress only if that leaves it enough time.
-        let hasTime = nextLook - now.instant >= settings.lookNanoseconds / 2
-        connection.seenCount = hasTime ? connection.keptCount : nil
+        connection.seenCount = nil
         connection.placeBytes = connection.keptCount + lacking
         connection.takenBytes += lacking
-        read(connection)
+        updateInterest(connection)
     }
 
     /// Tells how much the connection holds now.

@@ -338,7 +338,7 @@ final class LoopThread<Logic: LoopLogic> {
 
     private var isFinished: Bool {
         guard let finishBy else { return false }
-        return connections.count == 0 || now.instant >= finishBy
+        return now.instant >= finishBy || connections.count == 0 && (id == .quorum || context.loopDrained(id))
     }
 
     @_optimize(none)

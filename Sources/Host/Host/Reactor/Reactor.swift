@@ -116,10 +116,27 @@ package final class Reactor: Sendable {
         case .notStarted: for listener in listeners { close(listener.descriptor) }
         case .running(let threads):
             for mailbox in context.mailboxes { mailbox.post(.finish(by: deadline)) }
-            return threads.allSatisfy { $0.join(by: deadline.adding(milliseconds: 1000)) }
+            guard threads.allSatisfy({ $0.join(by: deadline.adding(milliseconds: 1000)) }) else { return false }
+            closeUndeliveredConnections()
         case .finished: break
         }
         return true
+    }
+
+    /// A loop may have exited before a new or moved connection reached it.
+    @_optimize(none)
+    private func closeUndeliveredConnections() {
+        var messages: [HostMessage<DataMessage>] = []
+        for mailbox in context.mailboxes {
+            mailbox.take(into: &messages)
+            for message in messages {
+                switch message {
+                case .adopt(let descriptor, _, _, _): close(descriptor)
+                case .moved(let connection): close(connection.descriptor)
+                default: break
+                }
+            }
+        }
     }
 
     /// Ends the control loop, after the data loops and the syncs that were asked for until now; it makes
