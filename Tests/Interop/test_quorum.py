@@ -252,12 +252,12 @@ def test_one_that_was_away_for_long_gets_a_snapshot(make_ensemble):
     with client(trio.leader().zookeeper) as python:
         python.create("/many")
         away.kill()
+        time.sleep(1.5)  # For one election timeout, the leader keeps the entries that a silent voter needs.
         for number in range(4000):
             python.create_async(f"/many/{number}", b"x" * 300)
         python.retry(python.sync, "/many")
-        for server in trio.servers:
-            if server is not away:
-                over_http(server, "snapshot")
+        # Automatic snapshots: a requested one is refused if one of these is in progress or has just covered the whole log.
+        eventually(lambda: all(snapshots(server) for server in trio.servers if server is not away), what="snapshots")
         python.create("/last")
     away.start()
     with client(away.zookeeper) as python:
@@ -265,6 +265,7 @@ def test_one_that_was_away_for_long_gets_a_snapshot(make_ensemble):
         assert len(python.get_children("/many")) == 4000
         assert python.get("/many/3999")[0] == b"x" * 300
         assert python.exists("/last") is not None
+    assert "Installed the leader's snapshot." in away.log()
 
 
 def test_a_voter_whose_snapshot_rotted_gets_the_others_and_votes_again(trio):
