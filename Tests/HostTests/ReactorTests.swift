@@ -152,13 +152,23 @@ import Vocabulary
     @Test func `a loop without connections runs until the others have closed theirs`() throws {
         let server = try TestServer()
         let client = try TestClient(port: server.port)
+        try client.send(TestClient.frame("h", 300))
+        eventually { server.seen.frames.load(ordering: .relaxed) == 1 ? () : nil }
+        #expect(server.finish())
+        #expect(client.isClosedByPeer())
+        #expect(server.seen.earlyExits.load(ordering: .relaxed) == 0)
+    }
+
+    /// Loops may exit while it is between them, because only an idle connection moves.
+    @Test func `a connection that moves during shutdown gets its response and is closed`() throws {
+        let server = try TestServer()
+        let client = try TestClient(port: server.port)
         let move = TestClient.frame("m", 1)
         try client.send(move + TestClient.frame("h", 300))
         eventually { server.seen.frames.load(ordering: .relaxed) == 2 ? () : nil }
         #expect(server.finish())
         #expect(try client.receive(move.count) == move)
         #expect(client.isClosedByPeer())
-        #expect(server.seen.earlyExits.load(ordering: .relaxed) == 0)
     }
 
     @Test func `closed connections give back what they had in memory`() throws {
