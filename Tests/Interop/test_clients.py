@@ -64,7 +64,9 @@ def test_every_client_reads_every_codec_of(broker, topic, writer, idempotent):
         if offsets is not None:
             assert offsets == list(range(len(written[partition])))
         stored = partition_batches(broker.partition_directory(topic, partition))
-        assert {b.codec for b in stored} == {sent(broker, writer, codec)}, "the producer's codec is kept"
+        # Clients send a batch uncompressed if compression would enlarge it, and timing decides where batches split.
+        wanted = sent(broker, writer, codec)
+        assert {b.codec for b in stored} in ({wanted}, {wanted, "none"}), "the producer's codec is kept"
         assert all((b.producer_id >= 0) == idempotent for b in stored)
     for reader in ALL.values():
         for partition, records in written.items():
