@@ -66,11 +66,14 @@ def test_totals_are_right_while_workers_and_brokers_die(trio):
 def copy_with_confluent(bootstrap: str, is_over) -> None:
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "copiers", "auto.offset.reset": "earliest", "enable.auto.commit": False,
                          "isolation.level": "read_committed", "session.timeout.ms": 6000})
-    # librdkafka 2.16 forgets its brokers when all of them are away, and then waits for ever for the group's coordinator as it knew it.
+    # The last two settings and `next_offsets` work around librdkafka bugs, as in totals.py.
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "copier", "transaction.timeout.ms": 10_000, "linger.ms": 0,
-                         "metadata.recovery.strategy": "none"})
+                         "metadata.recovery.strategy": "none", "connections.max.idle.ms": 3000})
+    next_offsets: Counter = Counter()
     try:
         producer.init_transactions(30)
+        for committed in consumer.committed([TopicPartition("source", partition) for partition in range(2)], 30):
+            next_offsets[committed.partition] = max(committed.offset, 0)
         consumer.subscribe(["source"])
         while not is_over():
             messages = [message for message in consumer.consume(50, timeout=0.2) if not message.error()]
@@ -78,8 +81,11 @@ def copy_with_confluent(bootstrap: str, is_over) -> None:
                 continue
             producer.begin_transaction()
             for message in messages:
-                producer.produce("target", message.value(), partition=message.partition())
-            producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata(), 20)
+                if message.offset() >= next_offsets[message.partition()]:
+                    next_offsets[message.partition()] = message.offset() + 1
+                    producer.produce("target", message.value(), partition=message.partition())
+            offsets = [TopicPartition("source", partition, offset) for partition, offset in next_offsets.items()]
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 20)
             producer.commit_transaction(20)
     finally:
         consumer.close()

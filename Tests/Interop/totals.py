@@ -7,9 +7,7 @@ Who takes over from a dead worker begins with the totals that were committed, an
 """
 
 import argparse
-import os
 import random
-import signal
 import subprocess
 import sys
 import time
@@ -42,16 +40,17 @@ def read_totals(bootstrap: str, topic: str, partition: int) -> Counter:
 
 class Worker:
     def __init__(self, bootstrap: str, orders: str, totals: str, name: str):
-        self.bootstrap, self.topic = bootstrap, totals
+        self.bootstrap, self.orders, self.topic = bootstrap, orders, totals
         self.totals: dict[int, Counter] = {}
+        self.next_offsets: dict[int, int] = {}
         self.consumer = Consumer({
             "bootstrap.servers": bootstrap, "group.id": f"totals-of-{orders}", "auto.offset.reset": "earliest", "enable.auto.commit": False,
             "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "log_level": 0})
-        # Whoever comes next under this name ends what a dead worker left open. Without the last setting librdkafka 2.16 forgets its brokers when all are away,
-        # and may then wait for the group's coordinator for ever.
+        # The next worker with this name aborts a dead worker's open transaction. The last two settings keep librdkafka from
+        # waiting forever for a group coordinator that left the metadata (docs/compatibility.md).
         self.producer = Producer({
             "bootstrap.servers": bootstrap, "transactional.id": f"{totals}-{name}", "transaction.timeout.ms": 10_000, "linger.ms": 0, "log_level": 0,
-            "metadata.recovery.strategy": "none"})
+            "metadata.recovery.strategy": "none", "connections.max.idle.ms": 3000})
         self.producer.init_transactions(60)
         self.consumer.subscribe([orders], on_assign=self.take_over)
 
@@ -59,26 +58,30 @@ class Worker:
         # First the place, which waits for transactions that are still open there; then the totals that belong to it.
         places = consumer.committed(partitions, timeout=60)
         self.totals = {one.partition: read_totals(self.bootstrap, self.topic, one.partition) for one in partitions}
+        self.next_offsets = {one.partition: one.offset for one in places}
         consumer.assign(places)
 
     def step(self) -> None:
-        messages = [message for message in self.consumer.consume(200, timeout=0.2) if not message.error()]
-        if not messages:
-            return
-        self.producer.begin_transaction()
         changed = set()
-        for message in messages:
+        for message in self.consumer.consume(200, timeout=0.2):
+            # librdkafka can deliver records twice after a rebalance, so the worker tracks its own offsets.
+            if message.error() or message.offset() < self.next_offsets[message.partition()]:
+                continue
+            self.next_offsets[message.partition()] = message.offset() + 1
             self.totals[message.partition()][message.key()] += int(message.value())
             changed.add((message.partition(), message.key()))
+        if not changed:
+            return
+        self.producer.begin_transaction()
         for partition, customer in changed:
             self.producer.produce(self.topic, str(self.totals[partition][customer]), key=customer, partition=partition)
-        self.producer.send_offsets_to_transaction(self.consumer.position(self.consumer.assignment()), self.consumer.consumer_group_metadata(), 30)
+        offsets = [TopicPartition(self.orders, partition, offset) for partition, offset in self.next_offsets.items()]
+        self.producer.send_offsets_to_transaction(offsets, self.consumer.consumer_group_metadata(), 30)
         self.producer.commit_transaction(30)
 
 
 def work(*place: str) -> None:
-    """One worker, until it is told to stop. After any trouble it begins anew, from what was committed."""
-    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+    """One worker, until it is killed. After an error it restarts from the last commit."""
     while True:
         try:
             worker = Worker(*place)
@@ -128,8 +131,8 @@ def run(bootstrap: str, orders: int, workers: int, kills: int, timeout: float = 
             time.sleep(0.5)
     finally:
         for worker in crew:
-            worker.terminate()
-            worker.wait(10)
+            worker.kill()
+            worker.wait()
 
 
 def main() -> None:
