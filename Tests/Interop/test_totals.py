@@ -1,4 +1,4 @@
-"""The exactly-once example survives two librdkafka bugs, which docs/compatibility.md lists."""
+"""The exactly-once example survives the librdkafka bugs that docs/compatibility.md lists."""
 
 import threading
 
@@ -9,7 +9,7 @@ from broker import eventually
 
 
 def start_worker(cluster):
-    """A worker on this process's threads, which has counted an order of 5."""
+    """A worker in this process, which has counted an order of 5."""
     for topic in ("orders", "totals"):
         cluster.create(topic, [[server.number for server in cluster.servers]])
     worker = totals.Worker(cluster.client_config()["bootstrap.servers"], "orders", "totals", "worker")
@@ -56,6 +56,20 @@ def test_a_worker_commits_after_its_group_coordinator_left_the_metadata(new_clus
     coordinator.kill()
     eventually(lambda: len(worker.producer.list_topics(timeout=10).brokers) == 2, 30, what="metadata without it")
     cluster.wait_in_sync()
+    order(cluster, 7)
+    work_until(worker, 12)
+    assert totals.read_totals(worker.bootstrap, "totals", 0) == {b"customer": 12}
+    worker.consumer.close()
+
+
+def test_a_worker_joins_after_the_metadata_request_of_its_subscription_is_lost(new_cluster):
+    cluster = new_cluster(1).start()
+    worker = start_worker(cluster)
+    (server,) = cluster.servers
+    server.pause()
+    worker.consumer.subscribe(["orders", "unknown"], on_assign=worker.take_over)
+    worker.consumer.poll(1)
+    server.restart()
     order(cluster, 7)
     work_until(worker, 12)
     assert totals.read_totals(worker.bootstrap, "totals", 0) == {b"customer": 12}

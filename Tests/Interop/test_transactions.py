@@ -65,8 +65,9 @@ def test_totals_are_right_while_workers_and_brokers_die(trio):
 
 def copy_with_confluent(bootstrap: str, is_over) -> None:
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "copiers", "auto.offset.reset": "earliest", "enable.auto.commit": False,
-                         "isolation.level": "read_committed", "session.timeout.ms": 6000})
-    # The last two settings and `next_offsets` work around librdkafka bugs, as in totals.py.
+                         "isolation.level": "read_committed", "session.timeout.ms": 6000,
+                         "topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000})
+    # The last two settings of each client, and `next_offsets`, work around librdkafka bugs as in totals.py.
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "copier", "transaction.timeout.ms": 10_000, "linger.ms": 0,
                          "metadata.recovery.strategy": "none", "connections.max.idle.ms": 3000})
     next_offsets: Counter = Counter()

@@ -43,9 +43,11 @@ class Worker:
         self.bootstrap, self.orders, self.topic = bootstrap, orders, totals
         self.totals: dict[int, Counter] = {}
         self.next_offsets: dict[int, int] = {}
+        # Frequent metadata refreshes end librdkafka's stalls after a broker dies (docs/compatibility.md).
         self.consumer = Consumer({
             "bootstrap.servers": bootstrap, "group.id": f"totals-of-{orders}", "auto.offset.reset": "earliest", "enable.auto.commit": False,
-            "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "log_level": 0})
+            "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "log_level": 0,
+            "topic.metadata.refresh.interval.ms": 2000, "metadata.max.age.ms": 900_000})
         # The next worker with this name aborts a dead worker's open transaction. The last two settings keep librdkafka from
         # waiting forever for a group coordinator that left the metadata (docs/compatibility.md).
         self.producer = Producer({
@@ -85,8 +87,10 @@ def work(*place: str) -> None:
     while True:
         try:
             worker = Worker(*place)
-            while True:
-                worker.step()
+            # An abandoned consumer would keep its partitions until max.poll.interval.ms.
+            with worker.consumer:
+                while True:
+                    worker.step()
         except KafkaException as error:
             print(f"restarting after an error: {error}", file=sys.stderr)
 
