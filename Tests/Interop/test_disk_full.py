@@ -47,8 +47,24 @@ def filled(make_broker, small_disk):
     create_topic(broker.bootstrap, "fills", file_delete_delay_ms=100)
     with Connection(broker.address) as link:
         assert link.produce("keeps", 0, batch([b"precious"])) == (0, 0)
-        count, error = fill(link, "fills")
+        count, error = fill_until_reported(broker, disk, link, "fills")
     return broker, disk, count, error
+
+
+def fill_until_reported(broker, disk, link, topic, partition=0) -> tuple[int, int]:
+    """Like `fill`, but continues until the log says which directory is full.
+
+    The first rejection rests on an estimate, and the next measurement of free space may allow writes again.
+    """
+    total, deadline = 0, time.monotonic() + 20
+    while True:
+        is_reported = any(str(disk) in line and "free" in line.lower() for line in broker.log().splitlines())
+        count, error = fill(link, topic, partition)
+        total += count
+        if is_reported:
+            return total, error
+        assert time.monotonic() < deadline, "the full directory was not reported"
+        time.sleep(0.05)
 
 
 def fill(link, topic, partition=0, limit=400) -> tuple[int, int]:
@@ -88,14 +104,6 @@ def test_refused_before_the_file_system_is_full(filled):
     assert count > 50, "most of the disk was used"
     assert free > 2 * MIB, f"only {free} bytes were left"
     assert error in (56, 44), f"KAFKA_STORAGE_ERROR or POLICY_VIOLATION, not {error}"
-
-    def is_logged():
-        # Writes are refused on an estimate, which can be early; the warning follows the measured free space.
-        with Connection(broker.address) as link:
-            fill(link, "fills")
-        return [line for line in broker.log().splitlines() if str(disk) in line and "free" in line.lower()]
-
-    eventually(is_logged, what="the log says which directory is full")
     broker.check_alive()
 
 
@@ -202,7 +210,7 @@ def test_another_directory_goes_on(make_broker, small_disk, tmp_path):
     elsewhere = [p for p in range(4) if p not in on_disk]
     assert on_disk and elsewhere, "partitions are spread over the directories"
     with Connection(broker.address) as link:
-        fill(link, "spread", on_disk[0])
+        fill_until_reported(broker, disk, link, "spread", on_disk[0])
         for partition in elsewhere:
             assert link.produce("spread", partition, batch([b"fine"]))[0] == 0
         for partition in on_disk:
