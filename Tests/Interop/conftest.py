@@ -1,5 +1,6 @@
 """Fixtures: a broker that many tests share, brokers of one's own, topics with names never used before."""
 
+import gc
 import itertools
 import os
 import shutil
@@ -73,6 +74,13 @@ def pytest_terminal_summary(terminalreporter):
     if took > ALL_SECONDS:
         terminalreporter.write_line(
             f"WARNING: the interop tests took {took:.0f} s; they should stay below {ALL_SECONDS} s on two cores", red=True)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _collect_clients():
+    """A client in a reference cycle would keep reconnecting to a port that a later test may use."""
+    yield
+    gc.collect()
 
 
 @pytest.fixture(scope="session")
