@@ -4,7 +4,7 @@ import itertools
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 
 import kafka
@@ -13,6 +13,7 @@ from confluent_kafka import (
     Consumer,
     ConsumerGroupTopicPartitions,
     IsolationLevel,
+    KafkaException,
     Producer,
     TopicPartition,
 )
@@ -97,11 +98,25 @@ def test_transactions_count_exactly_once_while_workers_and_brokers_are_killed(cl
     assert found == wanted
 
 
-def test_admin_requests_work_through_any_connection(cluster):
+def alter_offset(admin, group):
+    """librdkafka returns NOT_COORDINATOR in the partition's result, without a retry or an exception."""
+    (partition,) = result(admin.alter_consumer_group_offsets([group])).topic_partitions
+    if partition.error:
+        raise KafkaException(partition.error)
+
+
+@pytest.fixture
+def new_admin(cluster):
+    """Closes its clients before the brokers stop: one with a cached coordinator can crash when they disappear."""
+    with ExitStack() as clients:
+        yield lambda: clients.enter_context(AdminClient({"bootstrap.servers": cluster.bootstrap}))
+
+
+def test_admin_requests_work_through_any_connection(cluster, new_admin):
     fill(cluster.bootstrap, "orders", 300, partitions=3)
     partitions = [TopicPartition("orders", index) for index in range(3)]
     for step in range(1, 4):
-        admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+        admin = new_admin()
         for future in admin.delete_records([TopicPartition("orders", index, step) for index in range(3)]).values():
             assert future.result(15).low_watermark == step
         earliest = admin.list_offsets(
@@ -117,7 +132,7 @@ def test_admin_requests_work_through_any_connection(cluster):
         assert (configs["node.id"].value, configs["log.retention.ms"].value) == (str(step), f"{step}000000")
 
         group = ConsumerGroupTopicPartitions(f"group-{step}", [TopicPartition("orders", 0, 10 + step)])
-        with_retries(lambda admin=admin, group=group: result(admin.alter_consumer_group_offsets([group])))
+        with_retries(partial(alter_offset, admin, group))
         offsets = result(admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group.group_id)]))
         assert [partition.offset for partition in offsets.topic_partitions] == [10 + step]
         listed = with_retries(lambda admin=admin: result(admin.list_consumer_groups()))
