@@ -6,11 +6,16 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 
 def end_offset(consumer: Consumer, topic: str, partition: int, timeout: float = 40) -> int:
-    """The latest offset at the consumer's isolation level. Waits while a new leader does not know it (KIP-207)."""
+    """The latest offset at the consumer's isolation level."""
+    return offset_range(consumer, topic, partition, timeout)[1]
+
+
+def offset_range(consumer: Consumer, topic: str, partition: int, timeout: float = 40) -> tuple[int, int]:
+    """The earliest and latest offsets. Waits while a new leader does not know the latest (KIP-207)."""
     deadline = time.monotonic() + timeout
     while True:
         try:
-            return consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=5)[1]
+            return consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=5)
         except KafkaException:
             if time.monotonic() > deadline:
                 raise

@@ -11,7 +11,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from broker import eventually, needletail
-from end_offsets import end_offset, is_end
+from end_offsets import end_offset, is_end, offset_range
 from ensemble import is_reference
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no topics")
@@ -62,7 +62,7 @@ def test_deleted_records_stay_deleted_with_the_next_leader(trio):
     trio.servers[leader - 1].kill()
     consumer = Consumer({"bootstrap.servers": bootstrap(trio), "group.id": "none"})
     eventually(lambda: any(partition.id == 0 and partition.leader not in (leader, -1) for partition in partitions(trio)), 15, what="another leader")
-    assert consumer.get_watermark_offsets(TopicPartition("numbers", 0), timeout=10) == (100, 100)
+    assert offset_range(consumer, "numbers", 0) == (100, 100)
     consumer.close()
 
 
