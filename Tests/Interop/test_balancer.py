@@ -215,13 +215,15 @@ def test_connections_move_to_their_coordinators_loop_without_a_failed_commit(clu
 
 def test_records_without_acks_are_stored_although_their_producer_closes_at_once(cluster):
     fill(cluster.bootstrap, "events", 0, partitions=3)
+    # A leader rejects writes until it has opened the partition, and acks=0 is not retried.
+    cluster.write("events", {partition: [b"first"] for partition in range(3)})
     for index in range(18):
         producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": 0})
         producer.list_topics("events", 10)
         producer.produce("events", b"x", partition=index // 6)
         assert producer.flush(10) == 0
         del producer
-    eventually(lambda: sum(map(len, cluster.values("events").values())) == 18, what="all records")
+    eventually(lambda: sum(map(len, cluster.values("events").values())) == 3 + 18, what="all records")
 
 
 def test_brokers_warn_if_they_share_an_address_and_never_forward(new_cluster):
