@@ -51,7 +51,7 @@ struct Module {
 let handling = ["Vocabulary", "Metadata", "Wire", "Messages", "Partitions", "Loops", "Requests"]
 let coordinating = ["Coordinators", "Records", "CommitLog", "Replication", "CoordinatorRuntime"]
 /// These do not depend on each other, so they compile in parallel.
-let apis = ["DataAPIs", "GroupAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs"]
+let apis = ["DataAPIs", "GroupAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs"]
 
 let modules: [Module] = [
     Module(layer: .base, name: "Vocabulary"),
@@ -59,7 +59,9 @@ let modules: [Module] = [
     Module(layer: .base, name: "CLinux", kind: .c),
     Module(layer: .base, name: "CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
     Module(layer: .base, name: "CEvent", kind: .system(pkgConfig: "libevent_extra", apt: "libevent-dev")),
+    Module(layer: .base, name: "CJansson", kind: .system(pkgConfig: "jansson", apt: "libjansson-dev")),
     Module(layer: .base, name: "Ports"),
+    Module(layer: .base, name: "Cryptography", optimization: .size, uses: ["Vocabulary", "CCrypto"]),
 
     Module(layer: .protocols, name: "CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
     Module(layer: .protocols, name: "CLZ4", kind: .system(pkgConfig: "liblz4", apt: "liblz4-dev")),
@@ -79,24 +81,25 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Coordination", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
+    Module(layer: .machines, name: "Authentication", optimization: .size, uses: ["Vocabulary", "Cryptography", "CJansson", "CRegex"]),
     Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "CRegex"], packages: ["HeapModule"]),
     Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
-    Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper"]),
+    Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
 
     Module(layer: .broker, name: "Partitions", uses: ["Vocabulary", "Metadata", "Ports", "Records", "Journal", "CommitLog"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Loops", uses: ["Vocabulary", "Metadata", "Coordinators", "Wire", "Messages", "Ports", "CommitLog", "Partitions"],
+    Module(layer: .broker, name: "Loops", uses: ["Vocabulary", "Cryptography", "Authentication", "Metadata", "Coordinators", "Wire", "Messages", "Ports", "CommitLog", "Partitions"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Quorum", optimization: .size, uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
+    Module(layer: .broker, name: "Quorum", optimization: .size, uses: ["Vocabulary", "Cryptography", "Authentication", "Consensus", "Coordination", "Metadata", "Wire", "Messages", "Records", "Ports",
                                 "CommitLog", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Loops", "Quorum"],
+    Module(layer: .broker, name: "Znodes", uses: ["Vocabulary", "Consensus", "Coordination", "Metadata", "Wire", "ZooKeeper", "CCrypto", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum"],
          packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Upkeep", optimization: .size, uses: ["Vocabulary", "Metadata", "Records", "Ports", "Journal", "CommitLog", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "Requests", uses: ["Vocabulary", "Metadata", "Wire", "Messages", "Ports", "Client", "Partitions", "Loops"],
+    Module(layer: .broker, name: "Requests", uses: ["Vocabulary", "Cryptography", "Authentication", "Metadata", "Wire", "Messages", "Ports", "Client", "Partitions", "Loops"],
          packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Replication", uses: handling + ["Ports", "Journal", "CommitLog", "Client"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "CoordinatorRuntime", optimization: .size, uses: handling + ["Coordinators", "Records", "CommitLog", "Replication"]),
@@ -106,27 +109,30 @@ let modules: [Module] = [
     Module(layer: .broker, name: "TransactionAPIs", optimization: .size, uses: handling + coordinating + ["Transactions"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "ClusterAPIs", optimization: .size, uses: handling, packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "AdminAPIs", optimization: .off, uses: handling + ["Consensus", "Quorum", "Upkeep"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "SecurityAPIs", optimization: .off, uses: handling + ["Cryptography", "Authentication", "Upkeep"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Broker", optimization: .size,
          uses: handling + apis + ["Consensus", "Coordination", "Groups", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime"]),
 
     Module(layer: .host, name: "Platform", optimization: .size, uses: ["Vocabulary", "CLinux"], packages: ["Logging"]),
-    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
+    Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
+    Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "CCrypto", "CSSL"]),
+    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
          packages: ["Logging"]),
     Module(layer: .host, name: "Server", optimization: .off,
-         uses: ["Vocabulary", "CLinux", "CEvent", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host"],
+         uses: ["Vocabulary", "CLinux", "CEvent", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host"],
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
-                                    "ZooKeeper", "Consensus", "Coordination", "Metadata"],
+                                    "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication"],
          packages: ["HashTreeCollections"]),
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Client"]),
-    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform"],
+    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "Cryptography", "Authentication"],
          packages: ["Histogram"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime"],
+                "Metadata", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime", "TLS", "Cryptography", "Authentication"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
     Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
@@ -147,6 +153,7 @@ let tests: [(name: String, uses: [String])] = [
     ("ConsensusTests", ["Consensus", "Vocabulary"]),
     ("CoordinationTests", ["Coordination", "Vocabulary"]),
     ("ZooKeeperTests", ["ZooKeeper", "Wire", "Vocabulary"]),
+    ("AuthenticationTests", ["Authentication", "Cryptography", "Vocabulary"]),
     ("MetadataTests", ["Metadata", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
@@ -156,11 +163,12 @@ let tests: [(name: String, uses: [String])] = [
     ("RecordsTests", ["Records", "Wire", "CChecksums", "Vocabulary"]),
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
-    ("ClientTests", ["Client", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
-    ("BrokerTests", apis + ["Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
+    ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
+    ("BrokerTests", apis + ["Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("HostTests", ["Platform", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
+    ("TLSTests", ["TLS", "Vocabulary"]),
+    ("HostTests", ["Platform", "TLS", "Cryptography", "Authentication", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
 
 /// Directories of data that tests read in place.

@@ -39,6 +39,7 @@ package struct BrokerConfig: Sendable {
     package var journalBytesMax: Int64 = 256 << 20
     /// Nil: every request is allowed.
     package var authorizer: (any Authorizer)?
+    package var security: SecuritySettings = SecuritySettings()
     package var quorum = QuorumSettings()
     package var zookeeper = ZooKeeperSettings()
     /// Every static property by name as the operator gave it, for DescribeConfigs and the topic defaults.

@@ -13,6 +13,10 @@ package final class BrokerConnection {
     package let peer: String
     /// The peer's port, for people who look for one connection; 0 until the host has said.
     package var peerPort: UInt16 = 0
+    /// The host sets it when the TLS handshake completes, before it passes on any bytes.
+    package var transport: TransportSecurity = .plaintext
+    /// The host closes a connection that is still unauthenticated when its listener's deadline has passed.
+    package var awaitsAuthentication: Bool = false
     package let output = OutputQueue()
     package var hostIndex = -1
     /// It is not closed however long nothing moves on it: a connection of the quorum's, or one whose session has a timeout

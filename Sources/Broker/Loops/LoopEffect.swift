@@ -25,8 +25,11 @@ package struct Dial: Sendable, Equatable {
     /// A name or a numeric address.
     package let host: String
     package let port: UInt16
+    /// The listener whose TLS settings secure the connection. Nil: plaintext.
+    package let tlsListener: String?
 
-    package init(token: UInt64, host: String, port: UInt16) {
+    package init(token: UInt64, host: String, port: UInt16, tlsListener: String? = nil) {
+        self.tlsListener = tlsListener
         self.token = token
         self.host = host
         self.port = port
