@@ -10,6 +10,10 @@ package struct LoopCounters: Sendable {
     package var connectionsMoved: UInt64 = 0
     /// Closed by us: broken frames, limits.
     package var connectionsRefused: UInt64 = 0
+    /// SASL exchanges, including re-authentications.
+    package var authentications: UInt64 = 0
+    package var authenticationFailures: UInt64 = 0
+    package var authorizationDenials: UInt64 = 0
     /// Record batch bytes taken from producers.
     package var produceBytes: UInt64 = 0
     package var produceRecords: UInt64 = 0

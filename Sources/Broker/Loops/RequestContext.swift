@@ -64,11 +64,17 @@ package final class RequestOrigin: Sendable {
     package let connection: ConnectionID?
     /// The broker that the client wanted to reach, if it said so (KIP-1242).
     package let intendedBroker: BrokerID?
+    package let proof: IdentityProof
+
+    /// By SASL or a client certificate.
+    package var isAuthenticated: Bool { proof.isAuthenticated }
+    package var isDelegationToken: Bool { proof.session?.isDelegationToken ?? false }
 
     package init(
         kind: Kind, principal: Principal, listener: String, address: String, connection: ConnectionID?,
-        intendedBroker: BrokerID? = nil
+        intendedBroker: BrokerID? = nil, proof: IdentityProof = .none
     ) {
+        self.proof = proof
         self.kind = kind
         self.principal = principal
         self.listener = listener
