@@ -17,6 +17,9 @@ extension ClusterImage {
         hasher.combine(nextBrokerEpoch)
         hasher.combine(history)
         hasher.combine(storageEpochs)
+        hasher.combine(acls.generation)
+        hasher.combine(clientQuotas.generation)
+        hasher.combine(credentials)
         return hasher.finalize()
     }
 }

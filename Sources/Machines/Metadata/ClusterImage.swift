@@ -39,6 +39,10 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var history: ClusterHistory?
     /// The broker epoch last written into each log directory, by directory id.
     package private(set) var storageEpochs: [UUID128: Int64] = [:]
+    /// These three are empty below `MetadataVersion.security`.
+    package private(set) var acls: ACLIndex = ACLIndex()
+    package private(set) var clientQuotas: ClientQuotas = ClientQuotas()
+    package private(set) var credentials: Credentials = Credentials()
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
 
@@ -51,7 +55,8 @@ package struct ClusterImage: Sendable, Equatable {
             a.collidingNames == b.collidingNames, a.partitions == b.partitions, a.brokers == b.brokers,
             a.configs == b.configs, a.configSpellings == b.configSpellings, a.features == b.features,
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
-            a.storageEpochs == b.storageEpochs, a.lastOffset == b.lastOffset
+            a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
+            a.credentials == b.credentials, a.lastOffset == b.lastOffset
         else { return false }
         return true
     }
