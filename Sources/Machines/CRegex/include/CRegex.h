@@ -10,6 +10,12 @@ extern "C" {
 
 /// NULL when it is none; then `error` says why, ended by a zero.
 void *_Nullable nt_regex_compile(const char *_Nonnull pattern, size_t size, char *_Nonnull error, size_t error_room);
+/// Like `nt_regex_compile`, with capture groups.
+void *_Nullable nt_regex_compile_capturing(const char *_Nonnull pattern, size_t size, char *_Nonnull error, size_t error_room);
+int nt_regex_group_count(const void *_Nonnull regex);
+/// Finds the first match at or after `start`. `bounds` receives the start and end offsets of the match, then those of
+/// each group. A group that did not take part is empty.
+bool nt_regex_find(const void *_Nonnull regex, const char *_Nonnull text, size_t size, size_t start, long *_Nonnull bounds);
 /// Whether the whole text matches.
 bool nt_regex_matches(const void *_Nonnull regex, const char *_Nonnull text, size_t size);
 void nt_regex_free(void *_Nonnull regex);
