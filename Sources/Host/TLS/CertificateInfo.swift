@@ -1,0 +1,91 @@
+import CSSL
+import Glibc
+
+/// What a certificate says.
+package struct CertificateInfo: Equatable, Sendable {
+    /// In the form of Java's `X500Principal.getName()`, as is `issuer`.
+    package let subject: String
+    package let issuer: String
+    /// The host names and IP addresses among the subject alternative names.
+    package let hosts: [String]
+    package let notBeforeMs: Int64
+    package let notAfterMs: Int64
+    package let isAuthority: Bool
+    /// Such as `EC 256` or `RSA 2048`.
+    package let keyType: String
+    /// SHA-256 of the certificate, in hexadecimal.
+    package let fingerprint: String
+
+    /// Describes the certificates of a PEM or PKCS#12 store.
+    package static func read(
+        _ source: TLSSettings.Source, password: String? = nil
+    ) throws(TLSError) -> [CertificateInfo] {
+        try KeyStore(source, password: password, readsKey: false, property: nil).certificates.map {
+            CertificateInfo($0.pointer)
+        }
+    }
+
+    init(_ certificate: OpaquePointer) {
+        subject = DistinguishedName.text(of: X509_get_subject_name(certificate))
+        issuer = DistinguishedName.text(of: X509_get_issuer_name(certificate))
+        hosts = Self.hosts(of: certificate)
+        notBeforeMs = Self.milliseconds(X509_get0_notBefore(certificate))
+        notAfterMs = Self.milliseconds(X509_get0_notAfter(certificate))
+        isAuthority = X509_check_ca(certificate) != 0
+        keyType =
+            X509_get0_pubkey(certificate).flatMap { key in
+                EVP_PKEY_get0_type_name(key).map { "\(String(cString: $0)) \(EVP_PKEY_get_bits(key))" }
+            } ?? "unknown"
+        var digest = [UInt8](repeating: 0, count: 32)
+        X509_digest(certificate, EVP_sha256(), &digest, nil)
+        fingerprint = DistinguishedName.hex(digest)
+    }
+
+    /// Such as `2027-01-31T12:00:00Z`, as is `notAfter`.
+    package var notBefore: String { Self.text(notBeforeMs) }
+    package var notAfter: String { Self.text(notAfterMs) }
+
+    /// - Returns: nil if the certificate is valid at that time.
+    package func validityProblem(atMs now: Int64) -> String? {
+        if now > notAfterMs { return "the certificate of '\(subject)' expired at \(notAfter)" }
+        if now < notBeforeMs { return "the certificate of '\(subject)' is not valid before \(notBefore)" }
+        return nil
+    }
+
+    private static func milliseconds(_ time: UnsafePointer<ASN1_TIME>?) -> Int64 {
+        var fields = tm()
+        return ASN1_TIME_to_tm(time, &fields) == 1 ? Int64(timegm(&fields)) * 1000 : 0
+    }
+
+    private static func text(_ milliseconds: Int64) -> String {
+        var seconds = time_t(milliseconds / 1000)
+        var fields = tm()
+        gmtime_r(&seconds, &fields)
+        var text = [CChar](repeating: 0, count: 32)
+        let count = Int(strftime(&text, 32, "%Y-%m-%dT%H:%M:%SZ", &fields))
+        return String(decoding: text[..<count].map(UInt8.init(bitPattern:)), as: UTF8.self)
+    }
+
+    private static func hosts(of certificate: OpaquePointer) -> [String] {
+        guard let names = OpaquePointer(X509_get_ext_d2i(certificate, NID_subject_alt_name, nil, nil)) else {
+            return []
+        }
+        defer { GENERAL_NAMES_free(names) }
+        return (0..<OPENSSL_sk_num(names)).compactMap { index -> String? in
+            var type: Int32 = 0
+            let name = OPENSSL_sk_value(names, index)?.assumingMemoryBound(to: GENERAL_NAME.self)
+            guard let value = GENERAL_NAME_get0_value(name, &type), type == GEN_DNS || type == GEN_IPADD
+            else {
+                return nil
+            }
+            let string = value.assumingMemoryBound(to: ASN1_STRING.self)
+            let bytes = UnsafeBufferPointer(
+                start: ASN1_STRING_get0_data(string), count: Int(ASN1_STRING_length(string)))
+            if type == GEN_DNS { return String(decoding: bytes, as: UTF8.self) }
+            guard bytes.count == 4 || bytes.count == 16 else { return nil }
+            var text = [CChar](repeating: 0, count: 64)
+            inet_ntop(bytes.count == 4 ? AF_INET : AF_INET6, bytes.baseAddress, &text, 64)
+            return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+        }
+    }
+}

@@ -1,0 +1,174 @@
+import CSSL
+import Glibc
+
+/// The contents of a key store or trust store.
+///
+/// The format is detected from the content, as Java does: Kafka's default store type is JKS, while `keytool` has
+/// written PKCS#12 since Java 9.
+struct KeyStore {
+    private(set) var key: PrivateKey?
+    private(set) var certificates: [Certificate] = []
+    private let name: String
+    private let property: String?
+
+    private static let fileBytesMax: Int = 16 << 20
+
+    /// - Parameters:
+    ///   - keyPassword: for a PEM key; defaults to `password`.
+    ///   - property: named in errors.
+    init(
+        _ source: TLSSettings.Source, password: String?, keyPassword: String? = nil, readsKey: Bool,
+        property: String?
+    ) throws(TLSError) {
+        self.property = property
+        let bytes: [UInt8]
+        switch source {
+        case .text(let text):
+            name = "the value"
+            bytes = Array(text.utf8)
+        case .file(let path):
+            name = path
+            bytes = try Self.read(path, property: property)
+        }
+        ERR_clear_error()
+        if bytes.starts(with: [0xFE, 0xED, 0xFE, 0xED]) || bytes.starts(with: [0xCE, 0xCE, 0xCE, 0xCE]) {
+            throw javaStoreError(type: bytes[0] == 0xFE ? "JKS" : "JCEKS")
+        } else if let archive = MemoryBIO.input(bytes, { d2i_PKCS12_bio($0, nil) }) {
+            defer { PKCS12_free(archive) }
+            try readPKCS12(archive, password: password ?? keyPassword)
+        } else {
+            ERR_clear_error()
+            try readPEM(bytes, password: keyPassword ?? password, readsKey: readsKey)
+        }
+        if readsKey, key == nil {
+            throw error("\(name) has no private key; use the store that holds the key")
+        }
+        if !readsKey, certificates.isEmpty { throw error("\(name) has no certificate; add at least one") }
+    }
+
+    /// The key's certificate, followed by its issuers. A Java key store may also hold unrelated certificates.
+    static func chain(for key: PrivateKey, among certificates: [Certificate]) -> [Certificate] {
+        guard var last = certificates.first(where: { $0.matches(key) }) else { return [] }
+        var chain = [last]
+        while let issuer = certificates.first(where: { candidate in
+            last.isIssued(by: candidate) && !chain.contains { X509_cmp($0.pointer, candidate.pointer) == 0 }
+        }) {
+            chain.append(issuer)
+            last = issuer
+        }
+        return chain
+    }
+
+    private func error(_ message: String) -> TLSError {
+        ERR_clear_error()
+        return TLSError(message, property: property)
+    }
+
+    private func javaStoreError(type: String) -> TLSError {
+        let converted = (name.hasSuffix(".jks") ? String(name.dropLast(4)) : name) + ".p12"
+        return error(
+            "\(name) is a \(type) file, which only Java reads; convert it and use the new file: "
+                + "keytool -importkeystore -srckeystore \(Self.shellWord(name)) -srcstoretype \(type) "
+                + "-destkeystore \(Self.shellWord(converted)) -deststoretype PKCS12")
+    }
+
+    private static func shellWord(_ text: String) -> String {
+        if text.allSatisfy({ $0.isLetter || $0.isNumber || "/._-".contains($0) }) { return text }
+        return "'" + text.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'"
+    }
+
+    private mutating func readPKCS12(_ archive: OpaquePointer, password: String?) throws(TLSError) {
+        let hasMAC = PKCS12_mac_present(archive) == 1
+        if hasMAC, PKCS12_verify_mac(archive, password ?? "", -1) != 1,
+            PKCS12_verify_mac(archive, nil, 0) != 1
+        {
+            throw error(
+                password == nil
+                    ? "\(name) is protected by a password; set the store's password"
+                    : "the password does not open \(name); correct the store's password")
+        }
+        ERR_clear_error()
+        if parse(archive, password: password) || (!hasMAC && parse(archive, password: nil)) { return }
+        let reason = TLSError.takeOpenSSLReason()
+        // Java 8 encrypts certificates with RC2, which OpenSSL 3 keeps in its legacy provider.
+        if OSSL_PROVIDER_try_load(nil, "legacy", 1) != nil, parse(archive, password: password) { return }
+        throw error(
+            "cannot decrypt \(name) (\(reason)); export it again with AES, and with one password for the store "
+                + "and its key")
+    }
+
+    private mutating func parse(_ archive: OpaquePointer, password: String?) -> Bool {
+        var foundKey: OpaquePointer?
+        var leaf: OpaquePointer?
+        var others: OpaquePointer?
+        guard PKCS12_parse(archive, password ?? "", &foundKey, &leaf, &others) == 1 else { return false }
+        key = foundKey.map(PrivateKey.init(owning:))
+        if let leaf { certificates.append(Certificate(owning: leaf)) }
+        while let other = OpaquePointer(OPENSSL_sk_shift(others)) {
+            certificates.append(Certificate(owning: other))
+        }
+        OPENSSL_sk_free(others)
+        ERR_clear_error()
+        return true
+    }
+
+    private mutating func readPEM(_ bytes: [UInt8], password: String?, readsKey: Bool) throws(TLSError) {
+        guard let blocks = PEMBlock.all(in: bytes) else {
+            throw error("\(name) ends inside a PEM block; supply the complete text, with its END line")
+        }
+        if blocks.isEmpty { throw error("\(name) is neither PEM nor PKCS#12; supply one of these formats") }
+        for block in blocks where block.isCertificate {
+            guard let pointer = Self.decode(block, password: nil, PEM_read_bio_X509_AUX) else {
+                throw .openSSL("\(name) has a damaged certificate; replace it", property: property)
+            }
+            certificates.append(Certificate(owning: pointer))
+        }
+        guard readsKey, let block = blocks.first(where: \.isPrivateKey) else { return }
+        guard let pointer = Self.decode(block, password: password, PEM_read_bio_PrivateKey) else {
+            if !block.isEncrypted {
+                throw .openSSL("\(name) has a damaged key; replace it", property: property)
+            }
+            throw error(
+                password == nil
+                    ? "the key in \(name) is encrypted; set ssl.key.password"
+                    : "the password does not decrypt the key in \(name); correct ssl.key.password")
+        }
+        key = PrivateKey(owning: pointer)
+    }
+
+    private typealias PasswordCallback =
+        @convention(c) (
+            UnsafeMutablePointer<CChar>?, Int32, Int32, UnsafeMutableRawPointer?
+        ) -> Int32
+
+    /// Always passes a password, because OpenSSL would otherwise prompt on the terminal.
+    private static func decode(
+        _ block: PEMBlock, password: String?,
+        _ read: (
+            OpaquePointer?, UnsafeMutablePointer<OpaquePointer?>?, PasswordCallback?, UnsafeMutableRawPointer?
+        )
+            -> OpaquePointer?
+    ) -> OpaquePointer? {
+        (password ?? "").withCString { password in
+            MemoryBIO.input(block.bytes) { read($0, nil, nil, UnsafeMutableRawPointer(mutating: password)) }
+        }
+    }
+
+    private static func read(_ path: String, property: String?) throws(TLSError) -> [UInt8] {
+        func failure(_ reason: String) -> TLSError {
+            TLSError("cannot read \(path): \(reason); check the path and its permissions", property: property)
+        }
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw failure(String(cString: strerror(errno))) }
+        defer { close(descriptor) }
+        var bytes: [UInt8] = []
+        var chunk = [UInt8](repeating: 0, count: 16 << 10)
+        while bytes.count <= fileBytesMax {
+            let count = Glibc.read(descriptor, &chunk, 16 << 10)
+            if count == 0 { return bytes }
+            if count < 0, errno != EINTR { throw failure(String(cString: strerror(errno))) }
+            bytes += chunk[..<max(0, count)]
+        }
+        throw failure("the file is larger than 16 MiB")
+    }
+}

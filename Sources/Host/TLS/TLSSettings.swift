@@ -1,0 +1,162 @@
+/// What one side of a TLS connection presents, trusts and allows.
+package struct TLSSettings: Equatable, Sendable {
+    /// Key material. Its format, PEM or PKCS#12, is detected from the content.
+    package enum Source: Equatable, Sendable {
+        case file(String)
+        /// PEM, in which spaces may replace the line breaks.
+        case text(String)
+    }
+
+    package enum Version: String, CaseIterable, Sendable {
+        case tls12 = "TLSv1.2"
+        case tls13 = "TLSv1.3"
+    }
+
+    package enum ClientAuthentication: String, Sendable {
+        case none, requested, required
+    }
+
+    /// The private key and, unless `certificateChain` is set, its certificates.
+    package var keyStore: Source?
+    /// The certificates, when they are kept apart from the key.
+    package var certificateChain: Source?
+    package var keyStorePassword: String?
+    /// For an encrypted PEM key.
+    package var keyPassword: String?
+    /// May also be a directory in OpenSSL's hashed layout. Nil: the system's certificate authorities.
+    package var trustStore: Source?
+    package var trustStorePassword: String?
+    package var versions: Set<Version> = [.tls12, .tls13]
+    /// `ssl.protocol`, which limits only the connecting side, as in Java.
+    package var highestClientVersion: Version = .tls13
+    /// IANA or OpenSSL names, in order of preference. Empty: the AEAD suites with forward secrecy.
+    package var cipherSuites: [String] = []
+    package var clientAuthentication: ClientAuthentication = .none
+    /// Whether a client checks that the server's certificate names the host.
+    package var verifiesHostName: Bool = true
+    /// Whether a client checks the server's certificate at all.
+    package var verifiesServer: Bool = true
+
+    package init() {}
+
+    /// Reads Kafka's `ssl.*` properties.
+    /// - Parameter property: returns nil for a property that is not set.
+    package init(property: (String) -> String?) throws(TLSError) {
+        var values: [String: String] = [:]
+        for name in Self.propertyNames { values[name] = property(name).map(Self.trimmed) }
+        if let algorithm = values["ssl.endpoint.identification.algorithm"] {
+            guard ["", "https"].contains(algorithm.lowercased()) else {
+                throw TLSError(
+                    "'\(algorithm)' is not supported; use https, or an empty value to skip host name verification",
+                    property: "ssl.endpoint.identification.algorithm")
+            }
+            verifiesHostName = !algorithm.isEmpty
+        }
+        values = values.filter { !$0.value.isEmpty }
+        try Self.checkJavaProperties(values)
+        try readStores(values)
+        try readVersions(values)
+        cipherSuites = Self.list(values["ssl.cipher.suites"] ?? "")
+        _ = try CipherSuites(cipherSuites)
+        guard let mode = ClientAuthentication(rawValue: values["ssl.client.auth"]?.lowercased() ?? "none")
+        else {
+            throw TLSError("use required, requested or none", property: "ssl.client.auth")
+        }
+        clientAuthentication = mode
+    }
+
+    /// The properties that `init(property:)` reads.
+    package static let propertyNames: [String] =
+        [
+            "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key",
+            "ssl.keystore.certificate.chain", "ssl.key.password", "ssl.truststore.location",
+            "ssl.truststore.password", "ssl.truststore.certificates", "ssl.protocol", "ssl.enabled.protocols",
+            "ssl.cipher.suites", "ssl.client.auth", "ssl.endpoint.identification.algorithm",
+        ] + javaProperties.map(\.name)
+
+    /// The paths that a context reads.
+    package var files: [String] {
+        [keyStore, certificateChain, trustStore].compactMap { source in
+            if case .file(let path) = source { path } else { nil }
+        }
+    }
+
+    /// Properties that select Java code, and the values that describe what OpenSSL does here.
+    private static let javaProperties: [(name: String, accepted: [String])] = [
+        ("ssl.keystore.type", ["JKS", "PKCS12", "PEM"]),
+        ("ssl.truststore.type", ["JKS", "PKCS12", "PEM"]),
+        ("ssl.keymanager.algorithm", ["SunX509", "NewSunX509", "PKIX"]),
+        ("ssl.trustmanager.algorithm", ["PKIX", "SunPKIX", "SunX509", "X509"]),
+        ("ssl.provider", ["SunJSSE"]),
+        ("ssl.engine.factory.class", ["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"]),
+        ("ssl.secure.random.implementation", []),
+    ]
+
+    private static func checkJavaProperties(_ values: [String: String]) throws(TLSError) {
+        for (name, accepted) in javaProperties {
+            guard let value = values[name],
+                !accepted.contains(where: { $0.lowercased() == value.lowercased() })
+            else { continue }
+            let remedy = name.hasSuffix(".type") ? "use PKCS12 or PEM" : "remove the property"
+            throw TLSError("'\(value)' needs Java, and TLS is provided by OpenSSL; \(remedy)", property: name)
+        }
+    }
+
+    private mutating func readStores(_ values: [String: String]) throws(TLSError) {
+        for (inline, other) in [
+            ("ssl.keystore.key", "ssl.keystore.location"),
+            ("ssl.truststore.certificates", "ssl.truststore.location"),
+        ] where values[inline] != nil && values[other] != nil {
+            throw TLSError("\(other) is set too; remove one of them", property: inline)
+        }
+        for (given, needed) in [
+            ("ssl.keystore.key", "ssl.keystore.certificate.chain"),
+            ("ssl.keystore.certificate.chain", "ssl.keystore.key"),
+        ] where values[given] != nil && values[needed] == nil {
+            throw TLSError("set \(needed) too", property: given)
+        }
+        keyStore =
+            values["ssl.keystore.key"].map(Source.text) ?? values["ssl.keystore.location"].map(Source.file)
+        certificateChain = values["ssl.keystore.certificate.chain"].map(Source.text)
+        keyStorePassword = values["ssl.keystore.password"]
+        keyPassword = values["ssl.key.password"]
+        trustStore =
+            values["ssl.truststore.certificates"].map(Source.text)
+            ?? values["ssl.truststore.location"].map(Source.file)
+        trustStorePassword = values["ssl.truststore.password"]
+    }
+
+    private mutating func readVersions(_ values: [String: String]) throws(TLSError) {
+        if let text = values["ssl.enabled.protocols"] {
+            // Many files still list these, and current Java releases skip them too.
+            let obsolete = ["TLSv1", "TLSv1.1", "SSLv3", "SSLv2Hello"]
+            let names = Self.list(text).filter { !obsolete.contains($0) }
+            versions = Set(names.compactMap(Version.init))
+            guard !versions.isEmpty, names.allSatisfy({ Version(rawValue: $0) != nil }) else {
+                throw TLSError(
+                    "'\(text)' is not supported; list TLSv1.2, TLSv1.3 or both",
+                    property: "ssl.enabled.protocols")
+            }
+        }
+        if let name = values["ssl.protocol"], !["TLS", "SSL"].contains(name) {
+            guard let version = Version(rawValue: name) else {
+                throw TLSError("'\(name)' is not supported; use TLSv1.2 or TLSv1.3", property: "ssl.protocol")
+            }
+            highestClientVersion = version
+        }
+    }
+
+    private static func list(_ text: String) -> [String] {
+        text.split(separator: ",").map { trimmed(String($0)) }.filter { !$0.isEmpty }
+    }
+
+    /// As Kafka trims every value, passwords included.
+    private static func trimmed(_ text: String) -> String {
+        String(decoding: text.utf8.drop { $0 <= 32 }.reversed().drop { $0 <= 32 }.reversed(), as: UTF8.self)
+    }
+}
+
+extension TLSSettings: CustomStringConvertible {
+    /// Leaves out keys and passwords.
+    package var description: String { "TLSSettings(files: \(files))" }
+}
