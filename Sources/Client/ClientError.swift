@@ -11,6 +11,8 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
     case unsupported(apiKey: Int16)
     /// The peer sent what no Kafka broker sends.
     case malformed(String)
+    /// SASL failed. No request was sent.
+    case authentication(String)
     /// The broker said no.
     case broker(ErrorCode, String?)
 
@@ -18,7 +20,7 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
     package var isRetriable: Bool {
         switch self {
         case .unreachable, .timedOut: true
-        case .unsupported, .malformed: false
+        case .unsupported, .malformed, .authentication: false
         case .broker(let code, _): code.isRetriable
         }
     }
@@ -27,14 +29,14 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
     package var isInDoubt: Bool {
         switch self {
         case .unreachable, .timedOut, .malformed: true
-        case .unsupported: false
+        case .unsupported, .authentication: false
         case .broker(let code, _): code == .requestTimedOut || code == .notEnoughReplicasAfterAppend
         }
     }
 
     package var description: String {
         switch self {
-        case .unreachable(let reason): reason
+        case .unreachable(let reason), .authentication(let reason): reason
         case .timedOut: "the broker did not respond in time"
         case .unsupported(let apiKey):
             "the broker and this client have no version of \(Self.name(ofAPI: apiKey)) in common"

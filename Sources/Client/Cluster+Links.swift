@@ -1,3 +1,5 @@
+import Authentication
+import Cryptography
 import Messages
 import Vocabulary
 
@@ -5,6 +7,9 @@ import Vocabulary
 extension Cluster {
     mutating func enqueue(_ item: Queued, to target: Target, at now: Instant) {
         let place = resolve(target)
+        if let id = peers[place]?.link, let frame = links[id]!.reauthenticate(ifDueAt: now, deadline: item.deadline) {
+            effects.append(.send(id, frame))
+        }
         if let id = peers[place]?.link, links[id]!.state == .ready {
             transmit(item, on: id)
         } else {
@@ -47,6 +52,7 @@ extension Cluster {
     mutating func ready(_ id: LinkID, at now: Instant) {
         guard let owner = owners[id] else { return }
         unreachable = nil
+        authenticationFailure = nil
         bootstrapFailures = 0
         peers[owner]?.failures = 0
         peers[owner]?.retryAt = nil
@@ -68,6 +74,7 @@ extension Cluster {
         let tokens = link.waitingTokens + peer.queue.map(\.token)
         peer.queue = []
         peers[owner] = peer
+        if case .authentication(let reason) = error { authenticationFailure = "\(link.endpoint): \(reason)" }
         if owner == .any { bootstrapLost(link, error) }
         metadata.isWanted = true
         metadata.notBefore = max(metadata.notBefore, now.adding(milliseconds: backoff))
@@ -83,6 +90,7 @@ extension Cluster {
             let remedy =
                 switch (link.state, error) {
                 case (.connecting, _): "; is the broker running?"
+                case (_, .authentication): ""
                 case (_, .timedOut): "; it may be waiting for a quorum, so check its log or /ready"
                 default: "; check that the port is a Kafka client listener"
                 }
@@ -116,7 +124,8 @@ extension Cluster {
             }
             lastLink += 1
             let id = LinkID(lastLink)
-            links[id] = Link(id: id, endpoint: endpoint, clientID: settings.clientID, hello: hello(to: target, at: endpoint))
+            links[id] = Link(
+                id: id, endpoint: endpoint, clientID: settings.clientID, hello: hello(to: target, at: endpoint), login: settings.sasl)
             owners[id] = target
             peers[target]!.link = id
             peers[target]!.retryAt = now.adding(milliseconds: settings.connectTimeoutMs)

@@ -1,3 +1,4 @@
+package import Authentication
 import Messages
 package import Vocabulary
 import Wire
@@ -17,6 +18,7 @@ package struct Cluster: Sendable {
         package var metadataAgeMaxMs: Int64 = 300_000
         /// Whether a topic we ask for may come into being by that.
         package var allowsTopicCreation = false
+        package var sasl: SASLLogin?
 
         package init(bootstrap: [Endpoint]) { self.bootstrap = bootstrap }
     }
@@ -46,6 +48,8 @@ package struct Cluster: Sendable {
     package internal(set) var viewAge = 0
     /// Set once every bootstrap address was tried and none answered; nil again as soon as one does.
     package internal(set) var unreachable: String?
+    /// Set when SASL fails on any link, until it succeeds on one.
+    package internal(set) var authenticationFailure: String?
 
     var effects: [LinkEffect] = []
     var failures: [Failure] = []
@@ -151,8 +155,7 @@ package struct Cluster: Sendable {
             switch waiting.token {
             case Link.greetingToken:
                 let deadline = now.adding(milliseconds: settings.requestTimeoutMs)
-                let more = try links[id]!.greeted(
-                    frame, bodyAt: bodyAt, version: waiting.version, deadline: deadline)
+                let more = try links[id]!.negotiate(frame, bodyAt: bodyAt, waiting, now: now, deadline: deadline)
                 if let more { effects.append(.send(id, more)) } else { ready(id, at: now) }
                 return nil
             case Self.metadataToken:

@@ -1,3 +1,5 @@
+package import Authentication
+package import Cryptography
 package import Messages
 package import Vocabulary
 import Wire
@@ -5,12 +7,12 @@ import Wire
 /// One connection to one broker: which versions it speaks, and which answer belongs to which request.
 ///
 /// Requests are pipelined; a broker answers those of one connection in their order, so the oldest waiting request
-/// is the one an answer must belong to. The first exchange is always ApiVersions (KIP-35, KIP-511).
+/// is the one an answer must belong to. It begins with SASL, if there is a login, and ApiVersions (KIP-35, KIP-511).
 package struct Link: Sendable {
     package enum State: Sendable {
         /// The driver is opening it. Goes to `negotiating`.
         case connecting
-        /// ApiVersions was sent. Goes to `ready`.
+        /// SASL or ApiVersions is in progress. Goes to `ready`, and comes back for a re-authentication.
         case negotiating
         case ready
     }
@@ -30,16 +32,22 @@ package struct Link: Sendable {
     package private(set) var offered = OfferedVersions()
     private let clientID: String
     private let hello: ApiVersionsRequest
+    private var authentication: LinkAuthentication?
+    private var hasVersions = false
     private var nextCorrelationID: Int32 = 0
     private var waiting: [Waiting] = []
     private var answered = 0  // How many at the front of `waiting` are done; cut off now and then.
 
-    /// The token of the link's own ApiVersions request.
+    /// The token of the link's own requests.
     package static let greetingToken = -1
     private static let apiVersionsKey: Int16 = 18
 
     /// - Parameter hello: the first request. The software name and version are filled in if they are empty.
-    package init(id: LinkID, endpoint: Endpoint, clientID: String, hello: ApiVersionsRequest = ApiVersionsRequest()) {
+    package init(
+        id: LinkID, endpoint: Endpoint, clientID: String, hello: ApiVersionsRequest = ApiVersionsRequest(),
+        login: SASLLogin? = nil, entropy: Entropy = .system
+    ) {
+        authentication = login.map { LinkAuthentication($0, entropy: entropy) }
         self.id = id
         self.endpoint = endpoint
         self.clientID = clientID
@@ -55,8 +63,40 @@ package struct Link: Sendable {
     package mutating func opened(deadline: Instant) -> [UInt8] {
         invariant(state == .connecting, "\(id) opened twice")
         state = .negotiating
+        return authentication == nil ? firstGreeting(deadline: deadline) : own(authentication!.begin(), deadline: deadline)
+    }
+
+    /// Call before `encode`. If the SASL session is about to expire, the link is not ready until it is renewed.
+    /// - Returns: the frame to send for that.
+    package mutating func reauthenticate(ifDueAt now: Instant, deadline: Instant) -> [UInt8]? {
+        guard state == .ready, authentication?.needsRenewal(at: now) == true else { return nil }
+        state = .negotiating
+        return own(authentication!.begin(), deadline: deadline)
+    }
+
+    private mutating func own(_ call: some ClientCall, deadline: Instant) -> [UInt8] {
+        encode(call, version: call.versions.upperBound, token: Self.greetingToken, deadline: deadline)
+    }
+
+    private mutating func firstGreeting(deadline: Instant) -> [UInt8] {
         // Version 5 names the broker that the connection is meant for (KIP-1242).
-        return greeting(versionMax: hello.nodeId < 0 ? 3 : 5, deadline: deadline)
+        greeting(versionMax: hello.nodeId < 0 ? 3 : 5, deadline: deadline)
+    }
+
+    /// The response to one of the link's own requests.
+    /// - Returns: the next frame to send, or nil if the link is ready.
+    package mutating func negotiate(
+        _ frame: RawSpan, bodyAt: Int, _ request: Waiting, now: Instant, deadline: Instant
+    ) throws(ClientError) -> [UInt8]? {
+        guard authentication?.isInProgress == true else {
+            return try greeted(frame, bodyAt: bodyAt, version: request.version, deadline: deadline)
+        }
+        if let next = try authentication!.receive(frame, bodyAt: bodyAt, apiKey: request.apiKey, now: now) {
+            return own(next, deadline: deadline)
+        }
+        if !hasVersions { return firstGreeting(deadline: deadline) }
+        state = .ready
+        return nil
     }
 
     /// The frame of a request, remembered until its answer comes.
@@ -96,7 +136,7 @@ package struct Link: Sendable {
         return (next, at)
     }
 
-    /// The answer to `opened`'s frame.
+    /// The response to ApiVersions.
     /// - Returns: another frame to send when the broker wants version 0 (KIP-511), else nil: the link is ready.
     package mutating func greeted(
         _ frame: RawSpan, bodyAt: Int, version: Int16, deadline: Instant
@@ -116,6 +156,7 @@ package struct Link: Sendable {
         } catch {
             throw .malformed("ApiVersions: \(error)")
         }
+        hasVersions = true
         state = .ready
         return nil
     }

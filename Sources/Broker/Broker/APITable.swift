@@ -30,6 +30,8 @@ package enum APITable {
             .data { DescribeProducersHandler(loop: $0.loop) },
 
             .data { ApiVersionsHandler(loop: $0.loop, connections: $0.connections, apis: served) },
+            .data { SaslHandshakeHandler(connections: $0.connections) },
+            .data { SaslAuthenticateHandler(connections: $0.connections) },
             .data { MetadataHandler(loop: $0.loop) },
             .data { FindCoordinatorHandler(loop: $0.loop) },
             .data { DescribeClusterHandler(loop: $0.loop) },

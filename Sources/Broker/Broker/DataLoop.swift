@@ -44,6 +44,9 @@ package final class DataLoop {
     /// The host asks before it buffers any of the frame.
     package func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
         if connection.client.isOutbound { return services.peers.isAcceptable(frameLength: frameLength) }
+        if let max = services.connections.authenticator.frameBytesMax(on: connection) {
+            return (0...max).contains(frameLength)
+        }
         return RequestReader.isAcceptable(
             frameLength: frameLength, max: loop.broker.config.socketRequestMaxBytes)
     }

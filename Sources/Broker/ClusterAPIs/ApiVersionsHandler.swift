@@ -39,34 +39,33 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         var response = ApiVersionsResponse()
         response.apiKeys = apis.map(ApiVersionsResponse.ApiVersion.init)
         if reply.version >= 3 {
-            guard let origin = identify(request, reply.context.origin) else {
+            if let connection = connections[reply.context.origin.connection], !identify(request, connection) {
                 return reply.fail(.clusterAuthorizationFailed)
             }
-            connections[origin.connection]?.client.origin = origin
             addFeatures(to: &response, version: reply.version)
         }
         reply.send(response)
     }
 
-    /// - Returns: nil if the sender claims to forward for a client, and may not.
-    private func identify(_ request: ApiVersionsRequest, _ current: RequestOrigin) -> RequestOrigin? {
+    /// The software name only asks to be treated as a broker. The principal decides.
+    /// - Returns: false if the sender asks for that, and may not.
+    private func identify(_ request: ApiVersionsRequest, _ connection: BrokerConnection) -> Bool {
+        let current = connection.client.origin
+        if case .forwarded = current.proof { return true }
         let isPeer = request.clientSoftwareName == PeerConnections.softwareName
-        var (principal, address) = (current.principal, current.address)
+        var (principal, address, proof) = (current.principal, current.address, current.proof)
+        if isPeer, !connections.authenticator.admitAsBroker(connection) { return false }
         if isPeer, !request.forwardedPrincipal.isEmpty {
-            guard
-                loop.broker.config.authorizer?.allows(Access(.clusterAction, .cluster), for: current) ?? true
-            else { return nil }
+            proof = .forwarded(by: principal, proof.session)
+            principal = Principal(request.forwardedPrincipal)
             // The address is stored with each group member.
-            (principal, address) = (
-                Principal(request.forwardedPrincipal),
-                String(request.forwardedAddress.unicodeScalars.prefix(64))
-            )
+            address = String(request.forwardedAddress.unicodeScalars.prefix(64))
         }
-        return RequestOrigin(
+        connection.client.origin = RequestOrigin(
             kind: isPeer ? .peer : .client, principal: principal, listener: current.listener,
-            address: address,
-            connection: current.connection,
-            intendedBroker: request.nodeId >= 0 ? BrokerID(request.nodeId) : nil)
+            address: address, connection: current.connection,
+            intendedBroker: request.nodeId >= 0 ? BrokerID(request.nodeId) : nil, proof: proof)
+        return true
     }
 
     /// The client wants another cluster or broker, whose address this broker now has (KIP-1242). A broker that

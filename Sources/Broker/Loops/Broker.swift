@@ -22,12 +22,14 @@ package final class Broker: Sendable {
     package let admin = AdminDesk()
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
+    package let quotas: QuotaBuckets
 
     package init(
         config: BrokerConfig, clusterID: String, disks: [BrokerDisk], topology: Topology,
         quorum: QuorumShared = QuorumShared()
     ) {
         self.quorum = quorum
+        quotas = QuotaBuckets(config.quotas)
         metrics = Metrics(offsetMemory: offsetMemory)
         readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         self.config = config

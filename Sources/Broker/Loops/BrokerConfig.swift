@@ -30,7 +30,7 @@ package struct BrokerConfig: Sendable {
     /// `max.request.partition.size.limit`.
     package var requestPartitionsMax = 2000
     package var requestForwarding = RequestForwarding.auto
-    /// `inter.broker.listener.name`; nil: any whose address differs between the brokers.
+    /// `inter.broker.listener.name`; nil: any plaintext listener whose address differs between the brokers.
     package var interBrokerListener: String?
     /// Bytes free below which writes are refused, and below which producers are slowed.
     package var diskMinFreeBytes: Int64 = 1 << 30
@@ -40,6 +40,7 @@ package struct BrokerConfig: Sendable {
     /// Nil: every request is allowed.
     package var authorizer: (any Authorizer)?
     package var security: SecuritySettings = SecuritySettings()
+    package var quotas: QuotaSettings = QuotaSettings()
     package var quorum = QuorumSettings()
     package var zookeeper = ZooKeeperSettings()
     /// Every static property by name as the operator gave it, for DescribeConfigs and the topic defaults.

@@ -58,6 +58,28 @@ package struct EncodedResponse: Sendable {
         return copy
     }
 
+    /// Nil if the response has no such field.
+    package func throttleMs(for context: RequestContext) -> Int32? {
+        throttlePosition(context).map { at in
+            frame.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: at, as: Int32.self).bigEndian }
+        }
+    }
+
+    package mutating func setThrottleMs(_ milliseconds: Int32, for context: RequestContext) {
+        guard var at = throttlePosition(context) else { return }
+        frame.withUnsafeMutableBytes { writeInt32(milliseconds, $0, &at) }
+    }
+
+    private func throttlePosition(_ context: RequestContext) -> Int? {
+        guard !isTooLarge, let api = ApiKey(rawValue: context.apiKey) else { return nil }
+        let header = Self.headerSize(apiKey: context.apiKey, version: context.version)
+        switch ThrottleField(api, version: context.version) {
+        case .at(let offset): return header + offset
+        case .last: return frame.count - (context.version >= api.flexibleFrom ? 5 : 4)
+        case nil: return nil
+        }
+    }
+
     /// Nil if the response was too large.
     package func decoded<Response: ResponseMessage>(apiKey: Int16, version: Int16) -> Response? {
         if isTooLarge { return nil }

@@ -13,7 +13,6 @@ package struct LoopCounters: Sendable {
     /// SASL exchanges, including re-authentications.
     package var authentications: UInt64 = 0
     package var authenticationFailures: UInt64 = 0
-    package var authorizationDenials: UInt64 = 0
     /// Record batch bytes taken from producers.
     package var produceBytes: UInt64 = 0
     package var produceRecords: UInt64 = 0

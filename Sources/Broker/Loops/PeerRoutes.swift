@@ -1,3 +1,4 @@
+import Authentication
 import HashTreeCollections
 package import Metadata
 package import Vocabulary
@@ -6,7 +7,7 @@ package import Vocabulary
 package final class PeerRoutes {
     private let image: ClusterImage
     private let config: BrokerConfig
-    private var addresses = [BrokerID: PeerAddress?]()
+    private var endpoints = [BrokerID: BrokerEndpoint?]()
     /// A broker has only a few, and every request looks here.
     private var listeners: [(name: String, isShared: Bool)] = []
 
@@ -15,17 +16,19 @@ package final class PeerRoutes {
         self.config = config
     }
 
-    /// Where another broker is reached: on `inter.broker.listener.name`, or else on its first listener with an address that no other
+    /// Where another broker is reached: on `inter.broker.listener.name`, or else on its first plaintext listener with an address that no other
     /// broker has. Nil: there is none, and what is sent to any address of its own may arrive anywhere.
-    package func address(of id: BrokerID) -> PeerAddress? {
-        if let known = addresses[id] { return known }
+    package func endpoint(of id: BrokerID) -> BrokerEndpoint? {
+        if let known = endpoints[id] { return known }
         let endpoint = image.brokers[id]?.endpoints.first { endpoint in
-            (config.interBrokerListener ?? endpoint.name) == endpoint.name && !isShared(endpoint, of: id)
+            let isPlaintext = endpoint.securityProtocol == 0 && config.security[endpoint.name].securityProtocol == .plaintext
+            return (config.interBrokerListener.map { $0 == endpoint.name } ?? isPlaintext) && !isShared(endpoint, of: id)
         }
-        let address = endpoint.map { PeerAddress(host: $0.host, port: $0.port) }
-        addresses[id] = .some(address)
-        return address
+        endpoints[id] = .some(endpoint)
+        return endpoint
     }
+
+    package func address(of id: BrokerID) -> PeerAddress? { endpoint(of: id).map { PeerAddress(host: $0.host, port: $0.port) } }
 
     private func isShared(_ endpoint: BrokerEndpoint, of id: BrokerID) -> Bool {
         if config.endpoints.contains(where: { $0.host == endpoint.host && $0.port == Int32(endpoint.port) }) { return true }

@@ -33,16 +33,19 @@ struct PeerDialing {
     }
 
     /// What to dial now.
-    mutating func takeDue(now: Instant) -> [Dial] {
+    /// - Parameter tlsListener: by the number of failures since the last connection.
+    mutating func takeDue(now: Instant, tlsListener: (_ failures: Int) -> String? = { _ in nil }) -> [Dial] {
         guard let next = nextDial, next <= now else { return [] }
         let due = targets.compactMap { if case .idle(let next) = $0.value.standing, next <= now { $0.key } else { nil } }
         return due.sorted { ($0.host, $0.port) < ($1.host, $1.port) }.map { address in
             defer { nextToken += 1 }
             addresses[nextToken] = address
             targets[address]!.standing = .underWay(token: nextToken)
-            return Dial(token: nextToken, host: address.host, port: address.port)
+            return Dial(token: nextToken, host: address.host, port: address.port, tlsListener: tlsListener(failures(at: address)))
         }
     }
+
+    func failures(at address: PeerAddress) -> Int { targets[address]?.failures ?? 0 }
 
     /// The addresses of other brokers that are to be reached, sorted.
     var wanted: [PeerAddress] {

@@ -4,8 +4,9 @@ import Vocabulary
 /// What brokers tell each other over the controller listener: a length of four bytes, a kind of one, then the fields.
 ///
 /// One-way messages both ways over one connection. Whoever dials says `hello` first, the other answers with its own; before
-/// that nothing else is taken.
+/// that only SASL is accepted.
 enum PeerFrame {
+    case sasl(PeerSASLMessage)
     case hello(PeerHello)
     /// A message of Raft's. Behind its fields stand the bytes that belong to it: batches of the log, or a piece of a snapshot.
     case raft(RaftMessage, payload: [UInt8])
@@ -23,7 +24,7 @@ enum PeerFrame {
 
     private enum Kind: UInt64 {
         case hello = 1
-        case raft, ask, answer
+        case raft, ask, answer, sasl
     }
 
     /// The whole frame, its length too. `payload` of a Raft message is appended.
@@ -31,6 +32,9 @@ enum PeerFrame {
         var out = FieldWriter(capacity: 128 + payloadCount)
         out.put(UInt32(0))
         switch self {
+        case .sasl(let message):
+            out.put(type: Kind.sasl)
+            message.encode(to: &out)
         case .hello(let hello):
             out.put(type: Kind.hello)
             hello.encode(to: &out)
@@ -50,10 +54,17 @@ enum PeerFrame {
         return out.framed()
     }
 
+    var isHandshake: Bool {
+        switch self {
+        case .sasl, .hello: true
+        case .raft, .ask, .answer: false
+        }
+    }
+
     var isRequest: Bool {
         switch self {
         case .ask: true
-        case .hello, .answer: false
+        case .sasl, .hello, .answer: false
         case .raft(let message, _):
             switch message.body {
             case .preVoteRequest, .voteRequest, .append, .snapshotChunk: true
@@ -70,6 +81,7 @@ enum PeerFrame {
     init(decoding frame: [UInt8]) throws(FieldError) {
         var input = FieldReader(slice: frame[...])
         switch try input.type(Kind.self) {
+        case .sasl: self = .sasl(try PeerSASLMessage(from: &input))
         case .hello: self = .hello(try PeerHello(from: &input))
         case .raft:
             let message = try RaftMessage(from: &input)

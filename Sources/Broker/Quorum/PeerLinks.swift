@@ -1,5 +1,7 @@
+import Authentication
 import Consensus
 import Loops
+import Metadata
 import Vocabulary
 
 /// A connection to another replica, dialed by us or by it. Nothing is sent on it before both have said hello.
@@ -16,6 +18,7 @@ final class PeerLink {
     fileprivate var heardAt: Instant?
     /// When the last frame that needs a response was sent.
     fileprivate var requestedAt: Instant?
+    fileprivate var authentication = PeerAuthenticator.State.new
     fileprivate var hasSentHello = false
     fileprivate var hasSentDetails = false
     /// Our first hello had details, so the link is not used until the peer has sent its own.
@@ -39,6 +42,7 @@ final class PeerLinks {
     private let turn: LoopTurn
     private var links = [UInt64: PeerLink]()  // By connection.
     private var dialing: PeerDialing
+    private var authenticator: PeerAuthenticator
     private var conflicts = RepeatedLine()
     private var refusedHellos = RepeatedLine()
     /// Where the voters listen, as the replica said that greeted us last: our log may not say, or name voters that are none any more.
@@ -53,11 +57,12 @@ final class PeerLinks {
     private static let toldVotersMax = 32
 
     @_optimize(none)
-    init(_ me: ReplicaKey, clusterID: String, _ settings: QuorumSettings, chance: SeededGenerator, turn: LoopTurn) {
+    init(_ me: ReplicaKey, clusterID: String, _ config: BrokerConfig, chance: SeededGenerator, turn: LoopTurn) {
+        authenticator = PeerAuthenticator(config, turn: turn)
         self.me = me
         self.clusterID = clusterID
         self.turn = turn
-        places = settings.places.filter { $0.id != me.id }.map { PeerAddress(host: $0.host, port: $0.port) }
+        places = config.quorum.places.filter { $0.id != me.id }.map { PeerAddress(host: $0.host, port: $0.port) }
         dialing = PeerDialing(chance: chance)
     }
 
@@ -80,7 +85,10 @@ final class PeerLinks {
         }
     }
 
-    func dialWhatIsDue() { for dial in dialing.takeDue(now: turn.now.instant) { turn.emit(.dial(dial)) } }
+    func dialWhatIsDue() {
+        let authenticator = authenticator
+        for dial in dialing.takeDue(now: turn.now.instant, tlsListener: { authenticator.outbound(failures: $0).tlsListener }) { turn.emit(.dial(dial)) }
+    }
 
     var nextDial: Instant? { dialing.nextDial }
 
@@ -114,9 +122,34 @@ final class PeerLinks {
         connection.outputMax = .max  // Two that each waited for the other to read would wait for ever.
         let link = PeerLink(connection: connection, dialed: dialed)
         links[connection.id] = link
-        guard let dialed else { return }
+        guard let dialed else { return authenticator.accepted(connection) }
         dialing.connected(dialed, by: connection.id)
-        sendHello(on: link, voters, lineage())
+        let security = authenticator.outbound(failures: dialing.failures(at: dialed))
+        carryOut(authenticator.begin(&link.authentication, security), on: link, voters, lineage)
+    }
+
+    func authenticate(
+        _ link: PeerLink, _ message: PeerSASLMessage, credentials: ImageCredentials, voters: VoterSet, _ lineage: @autoclosure () -> Lineage
+    ) {
+        carryOut(authenticator.receive(message, &link.authentication, on: link.connection, credentials: credentials), on: link, voters, lineage)
+    }
+
+    private func carryOut(_ outcome: PeerAuthenticator.Outcome, on link: PeerLink, _ voters: VoterSet, _ lineage: () -> Lineage) {
+        switch outcome {
+        case .send(let message): send(.sasl(message), on: link)
+        case .proved: sendHello(on: link, voters, lineage())
+        case .refused(let reason, let response):
+            if let response { send(.sasl(response), on: link) }
+            // A refusal with a response is in the audit log.
+            refuse(link, reason, isLogged: response == nil && refusedHellos.occurred(at: turn.now.instant) != nil)
+        }
+    }
+
+    /// Whether the peer's hello may be looked at. If not, the connection is closed.
+    func admit(_ link: PeerLink, image: ClusterImage) -> Bool {
+        guard let reason = authenticator.admit(&link.authentication, on: link.connection, image: image) else { return true }
+        refuse(link, reason, isLogged: false)
+        return false
     }
 
     /// - Returns: who was at the other end, if it had said so.
@@ -168,8 +201,7 @@ final class PeerLinks {
         link.heardAt = turn.now.instant
         do {
             let frame = try PeerFrame(decoding: Array(bytes[consumed + 4..<consumed + 4 + length]))
-            if case .hello = frame { return frame }
-            if link.key != nil { return frame }
+            if frame.isHandshake || link.key != nil { return frame }
             refuse(link, "the peer sent a message before the handshake")
         } catch {
             refuse(link, "\(error)")
@@ -270,7 +302,7 @@ final class PeerLinks {
     // MARK: - Sending
 
     func send(_ frame: PeerFrame, on link: PeerLink) {
-        if case .hello = frame {} else if link.key == nil { return }
+        if link.key == nil, !frame.isHandshake { return }
         if frame.isRequest { link.requestedAt = turn.now.instant }
         frame.encode().withUnsafeBytes { link.connection.output.append($0) }
         turn.markDirty(link.connection)

@@ -50,7 +50,7 @@ package final class QuorumMember {
         replica = LogReplica(me, found, storage, config.quorum, chance: self.chance.split(), turn: turn)
         try replica.alignLog()
         office = Office(config, clusterID: clusterID, state, replica, turn: turn)
-        links = PeerLinks(me, clusterID: clusterID, config.quorum, chance: self.chance.split(), turn: turn)
+        links = PeerLinks(me, clusterID: clusterID, config, chance: self.chance.split(), turn: turn)
         questions = LeaderQuestions(office, replica, links, state, firstID: self.chance.next(), turn: turn)
         membership = Membership(
             config, state, replica, office, questions, broker.quorum, chance: self.chance.split(), turn: turn)
@@ -184,7 +184,10 @@ package final class QuorumMember {
 
     private func handle(_ frame: PeerFrame, from link: PeerLink) {
         switch frame {
-        case .hello(let hello): greeted(link, hello)
+        case .sasl(let message):
+            let credentials = ImageCredentials(state.metadata.committed, config.security)
+            links.authenticate(link, message, credentials: credentials, voters: replica.voters, lineage)
+        case .hello(let hello): if links.admit(link, image: state.metadata.committed) { greeted(link, hello) }
         case .raft(let message, let payload):
             guard let key = link.key else { return }
             if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }

@@ -96,6 +96,7 @@ package final class RequestDispatcher {
             origin: client.origin, receivedAt: loop.turn.now.instant,
             target: .connection(ConnectionID(loop: loop.id, number: connection.id), sequence: sequence))
         guard isSupported else { return rejectVersion(of: endpoint.api, context) }
+        connections.quotas.begin(context, bytes: frame.count, on: connection)
         let body = UnsafeMutableRawBufferPointer(rebasing: frame[at...])
         do throws(WireError) { try endpoint.receive(body, context, connection, sequence) } catch {
             throw error.offset(by: at)
@@ -114,7 +115,9 @@ package final class RequestDispatcher {
 
     // MARK: - Requests and responses from this broker
 
-    package func execute(_ request: RoutedRequest) { local.execute(request) }
+    package func execute(_ request: RoutedRequest) {
+        connections.quotas.timing(request.context) { local.execute(request) }
+    }
 
     package func deliver(_ response: EncodedResponse, for context: RequestContext) {
         services.responder.send(response, for: context)

@@ -30,12 +30,16 @@ package final class RequestReader {
     /// - Returns: the number of bytes consumed.
     package func read(_ bytes: UnsafeMutableRawBufferPointer, from connection: BrokerConnection) -> Int {
         var consumed = 0
-        var needsMoreBytes: Bool
+        var needsMoreBytes = false
         repeat {
-            needsMoreBytes = readFrames(bytes, &consumed, connection)
-            dispatcher.flush()
+            connections.quotas.timing(connection) {
+                needsMoreBytes = readFrames(bytes, &consumed, connection)
+                dispatcher.flush()
+            }
             // Requests with acks=0 free their in-flight slots without a response that would wake the host.
         } while !needsMoreBytes && connection.wantsRead
+        // The state of a SASL exchange cannot move to another loop.
+        if !connection.client.isAuthenticationComplete { connection.targetLoop = nil }
         return consumed
     }
 
@@ -56,6 +60,13 @@ package final class RequestReader {
             let available = bytes.count - consumed - 4
             guard available >= 0 else { return true }
             let length = Int(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: Int32.self)))
+            if connection.client.admittedUntil <= loop.now {
+                switch authenticate(bytes, &consumed, length: length, connection) {
+                case .dispatch: break
+                case .consumed: continue
+                case .refused, nil: return true
+                }
+            }
             guard accepts(length, max: requestBytesMax, connection), available >= 2 else { return true }
             let apiKey = bytes.loadUnaligned(fromByteOffset: consumed + 4, as: Int16.self).bigEndian
             let isProduce = apiKey == ApiKey.produce.rawValue
@@ -82,6 +93,26 @@ package final class RequestReader {
             if !isProduce { shares.charge(connection, bytes: length + connection.output.byteCount - queued) }
         }
         return false
+    }
+
+    /// - Returns: nil if the frame is incomplete.
+    @inline(never)
+    private func authenticate(
+        _ bytes: UnsafeMutableRawBufferPointer, _ consumed: inout Int, length: Int,
+        _ connection: BrokerConnection
+    ) -> ClientAuthenticator.Admission? {
+        let authenticator = connections.authenticator
+        let max = authenticator.frameBytesMax(on: connection) ?? requestBytesMax
+        guard (0...max).contains(length) else {
+            return authenticator.refuse(
+                connection, "a request of \(length) bytes before authentication; the limit is \(max)")
+        }
+        let start = consumed + 4
+        guard bytes.count - start >= length else { return nil }
+        let frame = UnsafeRawBufferPointer(rebasing: bytes[start..<start + length])
+        let admission = authenticator.admit(frame, from: connection)
+        if admission == .consumed { consumed = start + length }
+        return admission
     }
 
     /// Produce requests overlap only while their partitions are routed the same way. After a metadata change, a

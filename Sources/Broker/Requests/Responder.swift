@@ -26,6 +26,10 @@ package final class Responder {
                     connection, "Closed a connection whose response would be too large.",
                     [("api.key", "\(context.apiKey)"), ("answer.bytes.max", "\(EncodedResponse.bytesMax)")])
             }
+            var response = response
+            if connection.client.quotas != nil {
+                connections.quotas.reconcile(&response, context, on: connection)
+            }
             response.frame.withUnsafeBytes { connection.queue(for: sequence).append($0) }
             connections.complete(
                 context, sequence, on: connection, bytes: response.frame.count, response.errors)

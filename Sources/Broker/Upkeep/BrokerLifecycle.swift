@@ -25,7 +25,8 @@ struct BrokerLifecycle {
             id: loop.nodeID, clusterID: loop.broker.clusterID, incarnation: UUID128(using: &random),
             endpoints: config.endpoints.map {
                 BrokerEndpoint(
-                    name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port), securityProtocol: 0)
+                    name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port),
+                    securityProtocol: config.security[$0.listener].registeredProtocol)
             },
             rack: config.rack,
             directories: opened.filter { $0.directory != nil }.map(\.disk.directoryID).sorted(),

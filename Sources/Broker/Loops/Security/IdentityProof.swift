@@ -6,7 +6,8 @@ package enum IdentityProof: Sendable {
     case certificate
     case sasl(SASLSession)
     /// Another broker forwards the requests, and has authenticated the client if its listener requires that.
-    case forwarded
+    /// - Parameter by: that broker, whose own session is the second value.
+    case forwarded(by: Principal, SASLSession?)
 
     package var isAuthenticated: Bool {
         switch self {
@@ -16,7 +17,11 @@ package enum IdentityProof: Sendable {
     }
 
     package var session: SASLSession? {
-        if case .sasl(let session) = self { session } else { nil }
+        switch self {
+        case .sasl(let session): session
+        case .forwarded(_, let session): session
+        case .none, .certificate: nil
+        }
     }
 }
 

@@ -5,8 +5,12 @@ package import Cryptography
 package struct SecuritySettings: Sendable {
     /// By listener name. A listener without an entry is plaintext.
     package var listeners: [String: ListenerSecurity] = [:]
+    /// The first of `controller.listener.names`, whose settings apply when this broker dials a voter.
+    package var controllerListener: String = ""
     /// `delegation.token.secret.key`. Nil: delegation tokens are disabled.
     package var tokenSecret: [UInt8]?
+    /// `connection.failed.authentication.delay.ms`
+    package var failureDelayMs: Int64 = 100
     package var entropy: Entropy = .system
 
     package init() {}
@@ -18,6 +22,26 @@ package struct ListenerSecurity: Sendable {
     package var securityProtocol: SecurityProtocol = .plaintext
     /// Also accepts peers that use neither TLS nor SASL, while a cluster is secured by rolling restarts.
     package var allowsPlaintext: Bool = false
+    /// Set if the protocol uses SASL.
+    package var sasl: SASLServerSettings?
+    /// This broker's credentials, if it connects to the listener of that name on other brokers.
+    package var login: SASLLogin?
+    package var principalMapping: PrincipalMapping = .default
+    /// `connections.max.reauth.ms`, for the mechanisms that have a limit.
+    package var sessionMaxMs: [SASLMechanism: Int64] = [:]
+    /// `sasl.server.max.receive.size`
+    package var saslBytesMax: Int = 512 << 10
 
     package init() {}
+
+    /// Kafka's number for the protocol in the broker's registration. Plaintext as long as that is accepted.
+    package var registeredProtocol: Int16 {
+        allowsPlaintext ? 0 : (securityProtocol.usesTLS ? 1 : 0) + (securityProtocol.usesSASL ? 2 : 0)
+    }
+
+    /// The principal of a TLS peer that does not use SASL.
+    /// - Returns: nil if no mapping rule matches the subject.
+    package func principal(ofSubject subject: String) -> Principal? {
+        principalMapping.name(forSubject: subject).map { Principal("User:\($0)") }
+    }
 }

@@ -7,11 +7,17 @@ package final class ClientConnections {
     /// What a client that does not read can make the broker buffer, apart from the response that exceeds it.
     private static let outputBytesMax: Int = 256 << 10
 
+    package let authenticator: ClientAuthenticator
+    package let quotas: QuotaEnforcer
     private let loop: LoopEnvironment
     private var connections: [UInt64: BrokerConnection] = [:]
     private var unread: UnreadAnswers = UnreadAnswers()
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
+    package init(loop: LoopEnvironment) {
+        self.loop = loop
+        authenticator = ClientAuthenticator(loop: loop)
+        quotas = QuotaEnforcer(loop: loop)
+    }
 
     var loopID: LoopID { loop.id }
     package var count: Int { connections.count }
@@ -24,7 +30,9 @@ package final class ClientConnections {
 
     package func open(listener: String, address: String) -> BrokerConnection {
         loop.counters.connectionsOpened += 1
-        return add(listener: listener, address: address)
+        let connection = add(listener: listener, address: address)
+        authenticator.opened(connection)
+        return connection
     }
 
     /// Takes over a connection that another loop has released.
@@ -33,7 +41,9 @@ package final class ClientConnections {
         connection.client.origin = RequestOrigin(
             kind: origin.kind, principal: origin.principal, listener: origin.listener,
             address: origin.address,
-            connection: connection.client.origin.connection, intendedBroker: origin.intendedBroker)
+            connection: connection.client.origin.connection, intendedBroker: origin.intendedBroker,
+            proof: origin.proof)
+        authenticator.complete(connection)
         connection.client.affinity = LoopAffinity(hasMoved: true)
         loop.counters.connectionsMoved += 1
         return connection
@@ -91,13 +101,6 @@ package final class ClientConnections {
 
     /// Stops reading from a connection for the `throttle_time_ms` of its last response (KIP-219).
     package func throttle(_ connection: BrokerConnection, milliseconds: Int32) {
-        if connection.throttledUntil != nil { return }
-        let until = loop.turn.now.instant.adding(milliseconds: Int64(milliseconds))
-        connection.throttledUntil = until
-        loop.timers.schedule(at: until) { [weak connection, turn = loop.turn] in
-            guard let connection else { return }
-            connection.throttledUntil = nil
-            turn.markDirty(connection)
-        }
+        quotas.pause(connection, milliseconds: milliseconds)
     }
 }

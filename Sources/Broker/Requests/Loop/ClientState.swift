@@ -1,5 +1,6 @@
 package import Loops
 package import Partitions
+import Vocabulary
 
 /// A request that waits on its connection's loop. A connection has at most one.
 package protocol DelayedRequest: AnyObject {
@@ -10,7 +11,7 @@ package protocol DelayedRequest: AnyObject {
 
 /// What a data loop keeps with a connection.
 package final class ClientState {
-    /// ApiVersions replaces it when the sender identifies itself.
+    /// Replaced when the sender authenticates or identifies itself.
     package var origin: RequestOrigin
     package var delayedRequest: (any DelayedRequest)?
     /// Saves a lookup, because a producer usually stays with its topic.
@@ -18,6 +19,10 @@ package final class ClientState {
     package var hasForwardedWithoutAcks: Bool = false
     /// This broker opened the connection, to another broker.
     package let isOutbound: Bool
+    var phase: AuthenticationPhase = .new
+    /// Until then, requests need not pass `ClientAuthenticator`.
+    var admittedUntil: Instant = Instant(nanoseconds: .min)
+    var quotas: ConnectionQuotas?
     var produceTopologyVersion: UInt64 = 0
     var affinity: LoopAffinity = LoopAffinity()
     var spent: TurnShares.Spent = TurnShares.Spent()
@@ -26,6 +31,11 @@ package final class ClientState {
     init(origin: RequestOrigin, isOutbound: Bool) {
         self.origin = origin
         self.isOutbound = isOutbound
+    }
+
+    /// True on a listener that requires no authentication, too.
+    package var isAuthenticationComplete: Bool {
+        if case .complete = phase { true } else { false }
     }
 
     /// Reuses the previous request's string. Invalid UTF-8 is replaced, as in Kafka.

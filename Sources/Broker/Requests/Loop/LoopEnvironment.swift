@@ -17,6 +17,8 @@ package final class LoopEnvironment {
     /// Does not change during one call from the host.
     package private(set) var topology: Topology
     package private(set) var routes: PeerRoutes
+    /// Whether `topology` has any client quota.
+    private(set) var hasQuotas: Bool = false
     package var counters: LoopCounters = LoopCounters()
     package var random: SeededGenerator
     let loopCount: Int
@@ -38,7 +40,7 @@ package final class LoopEnvironment {
         routes = PeerRoutes(topology.image, broker.config)
         random = SeededGenerator(seed: seed)
         reports = CounterReports(now: now.instant)
-        findCoordinatorTopics()
+        topologyChanged()
     }
 
     package var now: Instant { turn.now.instant }
@@ -50,10 +52,11 @@ package final class LoopEnvironment {
         guard broker.topology.currentVersion != topology.version else { return }
         topology = broker.topology.current()
         routes = PeerRoutes(topology.image, broker.config)
-        findCoordinatorTopics()
+        topologyChanged()
     }
 
-    private func findCoordinatorTopics() {
+    private func topologyChanged() {
+        hasQuotas = !topology.image.clientQuotas.isEmpty
         coordinatorTopics = (
             topology.topic(named: CoordinatorKind.group.topic),
             topology.topic(named: CoordinatorKind.transaction.topic)

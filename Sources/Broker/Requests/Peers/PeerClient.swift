@@ -1,4 +1,6 @@
+import Authentication
 import Client
+import Cryptography
 import Loops
 import Messages
 import Vocabulary
@@ -29,6 +31,8 @@ struct PeerClient<Question> {
         /// The connection has something to send, or is to be closed.
         case touched(BrokerConnection)
         case failed(Question, Failure)
+        /// A new connection failed before it could carry a request.
+        case handshakeFailed(BrokerID, OutboundSecurity, reason: String)
     }
 
     struct Answer {
@@ -66,6 +70,8 @@ struct PeerClient<Question> {
         var queue: [(number: Int, call: any ClientCall, clientID: String?)] = []
         /// The client whose requests the lane forwards.
         var origin: RequestOrigin?
+        /// Of a connection that has not been ready yet.
+        var security: OutboundSecurity?
 
         init(_ name: PeerLane) { self.name = name }
     }
@@ -124,6 +130,7 @@ struct PeerClient<Question> {
         lane.asked[lastNumber] = Lane.Asked(
             question: question, deadline: timers.set(deadline, .question(name, lastNumber)),
             timeoutNanoseconds: deadline - now)
+        if let frame = lane.link?.reauthenticate(ifDueAt: now, deadline: .distantFuture) { write(frame, on: lane) }
         if lane.link?.state == .ready { return send(call, lastNumber, clientID, on: lane) }
         lane.queue.append((lastNumber, call, clientID))
         if case .idle = lane.state { connect(lane, now: now) }
@@ -158,8 +165,7 @@ struct PeerClient<Question> {
                 troubles[name.broker] = nil
                 return Answer(question: asked.question, version: waiting.version, bodyAt: bodyAt)
             }
-            let again = try lane.link!.greeted(
-                frame, bodyAt: bodyAt, version: waiting.version, deadline: .distantFuture)
+            let again = try lane.link!.negotiate(frame, bodyAt: bodyAt, waiting, now: now, deadline: .distantFuture)
             if let again { write(again, on: lane) } else { greeted(lane) }
         } catch {
             giveUp(lane, "\(error)", now: now)
@@ -168,6 +174,7 @@ struct PeerClient<Question> {
     }
 
     private mutating func greeted(_ lane: Lane) {
+        lane.security = nil
         timers.cancel(lane.timer)
         lane.timer = .none
         let queue = lane.queue
@@ -192,14 +199,19 @@ struct PeerClient<Question> {
 
     /// - Returns: false when nobody wants the connection any more.
     @_optimize(none)
-    mutating func connected(_ token: UInt64, _ connection: BrokerConnection, now: Instant) -> Bool {
+    mutating func connected(
+        _ token: UInt64, _ connection: BrokerConnection, security: OutboundSecurity = .plaintext, entropy: Entropy = .system, now: Instant
+    ) -> Bool {
         guard let lane = takeDialing(token) else { return false }
         owners[connection.id] = lane.name
         lane.state = .connected(connection)
         var hello = ApiVersionsRequest()
         hello.clientSoftwareName = Self.softwareName
         if let origin = lane.origin { (hello.forwardedPrincipal, hello.forwardedAddress) = (origin.principal.name.text, origin.address) }
-        lane.link = Link(id: LinkID(Int(token)), endpoint: Endpoint(host: connection.peer, port: 0), clientID: clientID, hello: hello)
+        lane.link = Link(
+            id: LinkID(Int(token)), endpoint: Endpoint(host: connection.peer, port: 0), clientID: clientID, hello: hello,
+            login: security.login, entropy: entropy)
+        lane.security = security
         lane.timer = timers.set(now.adding(milliseconds: Self.greetingMs), .lane(lane.name))
         // A slow DNS lookup must not use up the time for the response: expiry would close the new connection.
         for (number, _, _) in lane.queue {
@@ -233,6 +245,7 @@ struct PeerClient<Question> {
 
     @inline(never)
     private mutating func giveUp(_ lane: Lane, _ why: String, now: Instant) {
+        if let security = lane.security.take() { effects.append(.handshakeFailed(lane.name.broker, security, reason: why)) }
         leave(lane)
         failAll(lane, why, now: now)
     }
@@ -300,7 +313,9 @@ struct PeerClient<Question> {
             case .lane(let name): if let lane = lanes[name] { timeIsUp(lane, now: now) }
             case .question(let name, let number):
                 guard let lane = lanes[name], let asked = lane.asked[number] else { continue }
-                if asked.isSent {
+                // A re-authentication has no deadline of its own, because it may wait behind a long request.
+                let isRenewalStuck = lane.link?.state == .negotiating && lane.security == nil && !lane.asked.values.contains { $0.isSent }
+                if asked.isSent || isRenewalStuck {
                     giveUp(lane, "the request timed out", now: now)
                 } else {
                     lane.queue.removeAll { $0.number == number }

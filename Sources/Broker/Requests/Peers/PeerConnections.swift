@@ -1,4 +1,5 @@
 package import Client
+import Cryptography
 import HashTreeCollections
 package import Loops
 import Metadata
@@ -35,7 +36,7 @@ package final class PeerConnections {
 
     package typealias Completion = (Result<Response, PeerFailure>) -> Void
 
-    /// The `client_software_name` by which brokers recognize each other.
+    /// The `client_software_name` with which a connection asks to be treated as a broker's.
     package static let softwareName: String = "needletail-broker"
     /// Added to the time that a request may wait by its own terms. Clients give up after 30 s or more.
     private static let responseMs: Int64 = 10_000
@@ -46,6 +47,7 @@ package final class PeerConnections {
 
     private let loop: LoopEnvironment
     private var client: PeerClient<Completion>
+    private var dialer: PeerDialer
     /// The brokers that each client connection has forwarded requests to.
     private var forwardedTo: [UInt64: Set<BrokerID>] = [:]
     /// Closed client connections whose acks=0 requests are still on their way.
@@ -55,6 +57,7 @@ package final class PeerConnections {
 
     package init(loop: LoopEnvironment, seed: UInt64) {
         self.loop = loop
+        dialer = PeerDialer(loop: loop)
         client = PeerClient(
             clientID: "broker-\(loop.nodeID)", chance: SeededGenerator(seed: seed), now: loop.now)
     }
@@ -142,10 +145,14 @@ package final class PeerConnections {
         let connection = loop.makeConnection(listener: "", address: address, isOutbound: true)
         // With a limit, two brokers could each wait for the other to read.
         connection.outputMax = .max
-        return client.connected(token, connection, now: loop.now) ? connection : nil
+        let (security, entropy) = (dialer.connected(token), loop.broker.config.security.entropy)
+        let isWanted = client.connected(
+            token, connection, security: security, entropy: entropy, now: loop.now)
+        return isWanted ? connection : nil
     }
 
     package func dialFailed(_ token: UInt64, reason: String) {
+        dialer.dialFailed(token, reason: reason)
         client.dialFailed(token, reason, now: loop.now)
     }
 
@@ -225,10 +232,10 @@ package final class PeerConnections {
                 switch effect {
                 case .touched(let connection): loop.turn.markDirty(connection)
                 case .failed(let completion, let failure): completion(.failure(failure))
+                case .handshakeFailed(let broker, let security, let reason):
+                    dialer.failed(broker, security, reason: reason)
                 case .dial(let token, let broker):
-                    if let address = loop.routes.address(of: broker) {
-                        loop.turn.emit(.dial(Dial(token: token, host: address.host, port: address.port)))
-                    } else {
+                    if !dialer.dial(token, to: broker) {
                         dialFailed(token, reason: PeerRoutes.advice("broker \(broker)"))
                     }
                 }
