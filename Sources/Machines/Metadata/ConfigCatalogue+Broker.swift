@@ -62,11 +62,11 @@ extension ConfigCatalogue {
         add(
             "listener.security.protocol.map", .string,
             "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", .any, .low,
-            reach: .perBroker, .atStart, does: "NAME:PROTOCOL for each listener. Only PLAINTEXT listeners are supported.")
+            reach: .perBroker, .atStart, does: "NAME:PROTOCOL for each listener. ZOOKEEPER:SSL and HTTP:SSL enable TLS on those ports.")
         add(
             "inter.broker.listener.name", .string, nil, .any, .medium,
             does: """
-                Listener for replication and forwarded requests. Defaults to each broker's first listener \
+                Listener for replication and forwarded requests. Defaults to each broker's first plaintext listener \
                 whose advertised address no other broker shares.
                 """)
         add(
@@ -77,8 +77,8 @@ extension ConfigCatalogue {
                 """)
         add(
             "security.inter.broker.protocol", .string, "PLAINTEXT",
-            .oneOf(["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), .medium, .later,
-            does: "Security protocol between brokers.")
+            .oneOf(["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), .medium,
+            does: "Selects the listener between brokers by its protocol, instead of inter.broker.listener.name.")
         add(
             "early.start.listeners", .list, nil, .any, .medium, .later,
             does: "Listeners that open before the authorizer is ready.")
@@ -128,7 +128,7 @@ extension ConfigCatalogue {
             "connections.max.idle.ms", .long, "600000", .any,
             does: "Close a connection that has been idle this long. A negative value means one year, the maximum.")
         add(
-            "connection.failed.authentication.delay.ms", .int, "100", .atLeast(0), .low, .later,
+            "connection.failed.authentication.delay.ms", .int, "100", .atLeast(0), .low,
             does: "Delay before closing a connection that failed to authenticate.")
         add(
             "fetch.max.bytes", .int, "57671680", .atLeast(1024),
@@ -141,20 +141,33 @@ extension ConfigCatalogue {
             does: "Maximum number of partitions in one DescribeTopicPartitions response.")
     }
 
+    @_optimize(none)
+    mutating func addBrokerQuotas() {
+        addLines(
+            .now,
+            [
+                .init(
+                    .int, "controller.quota.window.num", "11", .atLeast(1),
+                    "Number of windows' worth of controller_mutation_rate that a client may use at once."),
+                .init(
+                    .int, "controller.quota.window.size.seconds", "1", .atLeast(1),
+                    "Length of a window for controller_mutation_rate."),
+                .init(
+                    .int, "quota.window.num", "11", .atLeast(1),
+                    "A client may use one window less than this of its byte rate and request quotas at once."),
+                .init(.int, "quota.window.size.seconds", "1", .atLeast(1), "Length of a window for byte rate and request quotas."),
+                .init(.class, "client.quota.callback.class", nil, "Must be unset: Java classes cannot be loaded."),
+                .init(
+                    .string, "audit.log.file", nil,
+                    "File for the audit log. By default its entries go to standard error with the other log lines. Needletail only."),
+            ])
+    }
+
     /// Of Kafka's workings, without a counterpart here yet or for good.
     @_optimize(none)
     mutating func addBrokerLater() {
         addLater([
             .init(.long, "server.max.startup.time.ms", "9223372036854775807", .atLeast(0), "Time limit for broker startup."),
-            .init(
-                .int, "controller.quota.window.num", "11", .atLeast(1),
-                "Number of sample windows for controller mutation quotas."),
-            .init(
-                .int, "controller.quota.window.size.seconds", "1", .atLeast(1),
-                "Length of a sample window for controller mutation quotas."),
-            .init(.int, "quota.window.num", "11", .atLeast(1), "Number of sample windows for client quotas."),
-            .init(.int, "quota.window.size.seconds", "1", .atLeast(1), "Length of a sample window for client quotas."),
-            .init(.class, "client.quota.callback.class", nil, "Java class that computes client quotas."),
             .init(.int, "metrics.num.samples", "2", .atLeast(1), "Number of sample windows for Kafka's metrics."),
             .init(.long, "metrics.sample.window.ms", "30000", .atLeast(1), "Length of a sample window for Kafka's metrics."),
             .init(

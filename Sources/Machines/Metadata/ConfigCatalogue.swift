@@ -14,6 +14,7 @@ package struct ConfigCatalogue: Sendable {
     package static let broker = ConfigCatalogue("broker") {
         $0.addBrokerBasics()
         $0.addBrokerNetwork()
+        $0.addBrokerQuotas()
         $0.addBrokerLog()
         $0.addBrokerReplication()
         $0.addBrokerGroups()

@@ -70,7 +70,8 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     let signals = StopSignals()  // Before any other thread starts.
     let sink = LogSink()
     let level = options.logLevel.level
-    let logger = Logger(label: "needletail") { _ in LineLogHandler(sink, level: level) }
+    let audit = openAuditLog(properties)
+    let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, level: level, audit: audit) }
     let running = Mutex<Node?>(nil)
     let code = Atomic(EXIT_SUCCESS)
     // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
@@ -97,7 +98,15 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
         _ = starter.join(by: SystemClock.instant().adding(milliseconds: 1000))
     }
     sink.flush()
+    audit?.flush()
     _exit(code.load(ordering: .relaxed))  // Whatever other threads are at.
+}
+
+private func openAuditLog(_ properties: Properties) -> LogSink? {
+    guard let path = properties["audit.log.file"], !path.isEmpty else { return nil }
+    if let sink = LogSink.appending(to: path) { return sink }
+    _ = failure("audit.log.file: cannot open \(path): \(String(cString: strerror(errno))); create its directory or choose another file")
+    exit(EXIT_FAILURE)
 }
 
 private func readSettings(_ properties: Properties, _ logger: Logger) throws(SettingsProblems) -> BrokerSettings {

@@ -1,9 +1,11 @@
+import Authentication
 import CLinux
 import Glibc
 package import Host
 package import Loops
 import Metadata
 import Partitions
+import Platform
 import Vocabulary
 
 /// What a configuration file says, checked and typed: all a broker needs to start.
@@ -89,7 +91,13 @@ package struct BrokerSettings: Sendable {
         broker.autoCreateTopics = reader.isOn("auto.create.topics.enable")
         broker.requestPartitionsMax = reader.int("max.request.partition.size.limit")
         broker.requestForwarding = RequestForwarding(rawValue: reader.text("request.forwarding") ?? "") ?? .auto
-        broker.interBrokerListener = reader.text("inter.broker.listener.name")?.uppercased()
+        let protocols = ListenerProtocols(clients: listeners, controllers: controllerListeners, &reader)
+        broker.interBrokerListener = protocols.interBrokerListener
+        for (name, securityProtocol) in protocols.byListener {
+            broker.security.listeners[name, default: ListenerSecurity()].securityProtocol = securityProtocol
+        }
+        broker.security.controllerListener = Self.first(forReplicas, of: all)?.name ?? ""
+        broker.quotas = Self.quotas(reader)
         broker.diskMinFreeBytes = Int64(reader.int("log.dir.min.free.bytes"))
         broker.diskThrottleFreeBytes = Int64(reader.int("log.dir.throttle.free.bytes"))
         broker.journalBytesMax = Int64(reader.int("log.journal.max.bytes"))
@@ -119,6 +127,16 @@ package struct BrokerSettings: Sendable {
         if !reader.problems.isEmpty { throw SettingsProblems(problems: reader.problems) }
     }
 
+    private static func quotas(_ reader: SettingsReader) -> QuotaSettings {
+        var quotas = QuotaSettings()
+        quotas.windowSeconds = Double(reader.int("quota.window.size.seconds"))
+        quotas.burstSeconds = quotas.windowSeconds * Double(max(1, reader.int("quota.window.num") - 1))
+        quotas.mutationBurstSeconds =
+            Double(reader.int("controller.quota.window.size.seconds")) * Double(reader.int("controller.quota.window.num"))
+        quotas.stopwatch = { SystemClock.instant().nanoseconds }
+        return quotas
+    }
+
     private static var cores: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
     private static let yearMs = 366 * 24 * 3_600_000
 
@@ -128,7 +146,6 @@ package struct BrokerSettings: Sendable {
     }
 
     private func checkListeners(_ reader: inout SettingsReader, advertised told: [Listener]) {
-        let protocols = reader.pairs("listener.security.protocol.map")
         let forReplicas = Set(controllerListeners.map(\.name))
         if listeners.isEmpty, !controllerListeners.isEmpty {
             reader.add("listeners", "no client listener is set; add one that is not in controller.listener.names")
@@ -137,20 +154,6 @@ package struct BrokerSettings: Sendable {
             reader.add(
                 "controller.listener.names",
                 "\(ZooKeeperSettings.listenerName) is reserved for zookeeper.listeners; choose another name")
-        }
-        for listener in listeners + controllerListeners {
-            // As in Kafka, the replicas' listener may go without an entry in the map.
-            let known = protocols[listener.name] ?? (forReplicas.contains(listener.name) ? "PLAINTEXT" : nil)
-            if known == nil {
-                let hint =
-                    listener.name == "CONTROLLER"
-                    ? "; if it is the quorum listener, add it to controller.listener.names" : "; add \(listener.name):PLAINTEXT"
-                reader.add(
-                    "listeners", "\(listener.name) has no protocol in listener.security.protocol.map\(hint)")
-            } else if known != "PLAINTEXT" {
-                reader.add(
-                    "listeners", "listener \(listener.name) has the security protocol \(known!), which is not supported; use PLAINTEXT")
-            }
         }
         for listener in told
         where !(listeners + controllerListeners).contains(where: { $0.name == listener.name }) {
