@@ -1,4 +1,5 @@
 import Messages
+import Metadata
 import Synchronization
 import Testing
 import Vocabulary
@@ -10,12 +11,15 @@ import Vocabulary
 
 /// Records what it is asked, and allows what `rule` does.
 final class RecordingAuthorizer: Authorizer {
+    let denials = DenialLog()
     let checks = Mutex<[(access: Access, origin: RequestOrigin)]>([])
     private let rule: @Sendable (Access) -> Bool
 
     init(_ rule: @escaping @Sendable (Access) -> Bool = { _ in true }) { self.rule = rule }
 
-    func allows(_ access: Access, for origin: RequestOrigin) -> Bool {
+    func isSuperUser(_ principal: Principal) -> Bool { false }
+
+    func allows(_ access: Access, for origin: RequestOrigin, acls: ACLIndex) -> Bool {
         checks.withLock { $0.append((access, origin)) }
         return rule(access)
     }

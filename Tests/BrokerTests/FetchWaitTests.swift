@@ -209,21 +209,21 @@ struct FetchSessionTests {
         var cache = FetchSessionCache(slots: 0)
         var random = SeededGenerator(seed: 1)
         let now = Instant(nanoseconds: 0)
-        let made = (0..<1000).filter { _ in cache.create(usesIDs: true, follower: 2, now: now, using: &random) != nil }
+        let made = (0..<1000).filter { _ in cache.create(owner: .anonymous, usesIDs: true, follower: 2, now: now, using: &random) != nil }
         #expect((1...512).contains(made.count))
-        #expect(cache.create(usesIDs: true, follower: nil, now: now, using: &random) == nil)
+        #expect(cache.create(owner: .anonymous, usesIDs: true, follower: nil, now: now, using: &random) == nil)
     }
 
     @Test func `when all slots are in use the answer is whole and has no session`() throws {
         var cache = FetchSessionCache(slots: 1)
         var random = SeededGenerator(seed: 1)
         let start = Instant(nanoseconds: 0)
-        let first = try #require(cache.create(usesIDs: true, follower: nil, now: start, using: &random))
+        let first = try #require(cache.create(owner: .anonymous, usesIDs: true, follower: nil, now: start, using: &random))
         let early = start.adding(milliseconds: 119_000)
         #expect(cache.evict(now: early) == nil)
-        #expect(cache.create(usesIDs: true, follower: nil, now: early, using: &random) == nil)
+        #expect(cache.create(owner: .anonymous, usesIDs: true, follower: nil, now: early, using: &random) == nil)
         #expect(cache.evict(now: start.adding(milliseconds: 121_000)) === first)
-        let second = try #require(cache.create(usesIDs: true, follower: nil, now: start.adding(milliseconds: 121_000), using: &random))
+        let second = try #require(cache.create(owner: .anonymous, usesIDs: true, follower: nil, now: start.adding(milliseconds: 121_000), using: &random))
         #expect(cache.session(first.id) == nil)
         #expect(cache.session(second.id) === second)
     }

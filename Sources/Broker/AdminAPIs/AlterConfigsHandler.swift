@@ -15,17 +15,14 @@ package final class AlterConfigsHandler: APIHandler {
         self.controller = controller
     }
 
-    package static func accesses(of request: AlterConfigsRequest, version: Int16) -> [Access] {
-        request.resources.map {
-            Access(.alterConfigs, configResource: $0.resourceType, name: $0.resourceName)
-        }
-    }
+    /// `route` checks each resource.
+    package static func accesses(of request: AlterConfigsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: AlterConfigsRequest, with router: Router) -> Route<
         AlterConfigsRequest
     > {
         Route(request, items: \.resources, appending: \.responses, .toBroker) {
-            router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
+            router.destination(for: .alterConfigs, onConfigResource: $0.resourceType, name: $0.resourceName)
         }
     }
 
@@ -69,5 +66,22 @@ package final class AlterConfigsHandler: APIHandler {
             return result
         }
         return response
+    }
+}
+
+extension AlterConfigsHandler: AuditedHandler {
+    package static func changes(
+        _ request: AlterConfigsRequest, _ response: AlterConfigsResponse, version: Int16
+    ) -> [AdminChange] {
+        if request.validateOnly { return [] }
+        var errors: [ConfigChanges.Key: Int16] = [:]
+        for result in response.responses {
+            errors[ConfigChanges.Key(type: result.resourceType, name: result.resourceName)] = result.errorCode
+        }
+        return request.resources.map { resource in
+            ConfigChanges.audit(
+                type: resource.resourceType, name: resource.resourceName,
+                resource.configs.map { (.set, $0.name, $0.value) }, isReplacement: true, errors)
+        }
     }
 }

@@ -63,3 +63,29 @@ package final class AlterPartitionReassignmentsHandler: AnyBrokerHandler {
         }
     }
 }
+
+extension AlterPartitionReassignmentsHandler: AuditedHandler {
+    package static func changes(
+        _ request: AlterPartitionReassignmentsRequest, _ response: AlterPartitionReassignmentsResponse,
+        version: Int16
+    ) -> [AdminChange] {
+        var errors: [ExactText: [Int32: Int16]] = [:]
+        for topic in response.responses {
+            for result in topic.partitions {
+                errors[topic.name, default: [:]][result.partitionIndex] = result.errorCode
+            }
+        }
+        return request.topics.flatMap { topic in
+            let codes = errors[topic.name] ?? [:]
+            let name = String(topic.name.unicodeScalars.prefix(TopicName.lengthMax))
+            return topic.partitions.map { asked in
+                let partition = "\(name)-\(asked.partitionIndex)"
+                return AdminChange(
+                    Access(.alter, .cluster),
+                    asked.replicas.map { "reassign \(partition) to \($0)" }
+                        ?? "cancel reassignment of \(partition)",
+                    error: codes[asked.partitionIndex] ?? response.errorCode)
+            }
+        }
+    }
+}

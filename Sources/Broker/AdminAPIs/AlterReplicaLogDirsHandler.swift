@@ -75,3 +75,28 @@ package final class AlterReplicaLogDirsHandler: APIHandler {
         return response
     }
 }
+
+extension AlterReplicaLogDirsHandler: AuditedHandler {
+    package static func changes(
+        _ request: AlterReplicaLogDirsRequest, _ response: AlterReplicaLogDirsResponse, version: Int16
+    ) -> [AdminChange] {
+        // The results of one topic are in the order in which `response(to:move:)` made them.
+        var errors = Dictionary(
+            response.results.map { ($0.topicName.exact, $0.partitions.map(\.errorCode)[...]) }
+        ) { first, _ in first }
+        var changes: [AdminChange] = []
+        for directory in request.dirs {
+            let path = String(directory.path.unicodeScalars.prefix(TopicName.lengthMax))
+            for topic in directory.topics {
+                let name = String(topic.name.unicodeScalars.prefix(TopicName.lengthMax))
+                for index in Set(topic.partitions).sorted() {
+                    guard let error = errors[topic.name]?.popFirst() else { continue }
+                    changes.append(
+                        AdminChange(
+                            Access(.alter, .cluster), "move \(name)-\(index) to \(path)", error: error))
+                }
+            }
+        }
+        return changes
+    }
+}

@@ -1,5 +1,6 @@
 import Loops
 import Metadata
+import Requests
 import Upkeep
 import Vocabulary
 
@@ -102,5 +103,36 @@ final class ConfigChanges {
                 "Unexpected broker id, expected \(loop.nodeID), but received \(key.name)")
         }
         return id == loop.nodeID.value
+    }
+}
+
+extension ConfigChanges {
+    /// Shows a value only if its configuration is known and not sensitive: a misspelled name may hold a password.
+    static func audit(
+        type: Int8, name: String, _ values: [(ConfigAlteration.Operation?, name: String, value: String?)],
+        isReplacement: Bool, _ errors: [Key: Int16]
+    ) -> AdminChange {
+        let (catalogue, subject): (ConfigCatalogue?, String) =
+            switch ConfigResource.Kind(rawValue: type) {
+            case .topic: (ConfigCatalogue.topic, "")
+            case .group: (ConfigCatalogue.group, "")
+            case .broker: (ConfigCatalogue.broker, name.isEmpty ? "all brokers: " : "broker \(name): ")
+            case .clientMetrics: (ConfigCatalogue.clientMetrics, "client metrics \(name): ")
+            case .brokerLogger: (nil, "loggers of broker \(name): ")
+            case nil: (nil, "resource \(name) of unknown type \(type): ")
+            }
+        let changes = values.map { operation, name, value in
+            if operation == .delete { return "delete \(name)" }
+            let verb = isReplacement ? "" : operation.map { "\($0) " } ?? "unknown operation "
+            return verb + assignment(name, value, in: catalogue)
+        }
+        return AdminChange(
+            Access(.alterConfigs, configResource: type, name: name),
+            subject + (isReplacement ? "replace all with " : "") + changes.joined(separator: ", "),
+            error: errors[Key(type: type, name: name)] ?? ErrorCode.unknownServerError.rawValue)
+    }
+
+    static func assignment(_ name: String, _ value: String?, in catalogue: ConfigCatalogue?) -> String {
+        "\(name)=" + (catalogue?[name]?.isSensitive == false ? value ?? "null" : "[hidden]")
     }
 }

@@ -6,13 +6,20 @@ package import Upkeep
 package import Vocabulary
 
 /// CreatePartitions (37). Source: KIP-195.
-package final class CreatePartitionsHandler: AnyBrokerHandler {
+package final class CreatePartitionsHandler: APIHandler {
     private let controller: ControllerClient
 
     package init(controller: ControllerClient) { self.controller = controller }
 
-    package static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] {
-        request.topics.map { Access(.alter, topic: $0.name) }
+    /// `route` checks each topic.
+    package static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] { [] }
+
+    package static func route(_ request: CreatePartitionsRequest, with router: Router) -> Route<
+        CreatePartitionsRequest
+    > {
+        Route(request, items: \.topics, appending: \.results, .toBroker) {
+            router.denial(of: Access(.alter, topic: $0.name)) ?? .here
+        }
     }
 
     package static func errorResponse(to request: CreatePartitionsRequest, _ error: ErrorCode, version: Int16)
@@ -55,5 +62,19 @@ package final class CreatePartitionsHandler: AnyBrokerHandler {
         result.name = name
         (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
         return result
+    }
+}
+
+extension CreatePartitionsHandler: AuditedHandler {
+    package static func changes(
+        _ request: CreatePartitionsRequest, _ response: CreatePartitionsResponse, version: Int16
+    ) -> [AdminChange] {
+        if request.validateOnly { return [] }
+        let counts = Dictionary(request.topics.map { ($0.name.exact, $0.count) }) { first, _ in first }
+        return response.results.map {
+            AdminChange(
+                Access(.alter, topic: $0.name), "increase partitions to \(counts[$0.name] ?? -1)",
+                error: $0.errorCode)
+        }
     }
 }

@@ -6,7 +6,7 @@ package import Upkeep
 package import Vocabulary
 
 /// CreateTopics (19). Source: KIP-4, KIP-464 (defaults), KIP-516 (ids), KIP-525 (configurations in the response).
-package final class CreateTopicsHandler: AnyBrokerHandler {
+package final class CreateTopicsHandler: APIHandler {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
 
@@ -15,8 +15,15 @@ package final class CreateTopicsHandler: AnyBrokerHandler {
         self.controller = controller
     }
 
-    package static func accesses(of request: CreateTopicsRequest, version: Int16) -> [Access] {
-        request.topics.map { Access(.create, topic: $0.name) }
+    /// `route` checks each topic.
+    package static func accesses(of request: CreateTopicsRequest, version: Int16) -> [Access] { [] }
+
+    package static func route(_ request: CreateTopicsRequest, with router: Router) -> Route<
+        CreateTopicsRequest
+    > {
+        Route(request, items: \.topics, appending: \.topics, .toBroker) {
+            router.denial(of: Access(.create, topic: $0.name), unless: Access(.create, .cluster)) ?? .here
+        }
     }
 
     package static func errorResponse(to request: CreateTopicsRequest, _ error: ErrorCode, version: Int16)
@@ -40,24 +47,30 @@ package final class CreateTopicsHandler: AnyBrokerHandler {
             guard case .done(.topicsCreated(let created)) = outcome else {
                 return reply.send(Self.response(to: request, outcome.failure))
             }
-            reply.send(response(to: request, created, includesConfigs: reply.version >= 5))
+            reply.send(response(to: request, created, reply.context))
         }
     }
 
-    private func response(to request: CreateTopicsRequest, _ created: [CreatedTopic], includesConfigs: Bool)
+    private func response(
+        to request: CreateTopicsRequest, _ created: [CreatedTopic], _ context: RequestContext
+    )
         -> CreateTopicsResponse
     {
         let configs = TopicConfigAnswers(loop.effectiveConfigs, Self.config)
+        let permissions = loop.permissions(for: context)
         // A topic that was created occurs once in the request.
         let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
         var response = CreateTopicsResponse()
         response.topics = created.map { topic in
             var result = Self.result(topic.name, topic.error)
             if topic.error != nil { return result }
-            (result.topicId, result.numPartitions, result.replicationFactor) = (
-                topic.id, topic.partitionCount, topic.replicationFactor
-            )
-            guard includesConfigs else { return result }
+            result.topicId = topic.id
+            guard context.version >= 5 else { return result }
+            guard permissions.allows(Access(.describeConfigs, topic: topic.name)) else {
+                result.topicConfigErrorCode = ErrorCode.topicAuthorizationFailed.rawValue
+                return result
+            }
+            (result.numPartitions, result.replicationFactor) = (topic.partitionCount, topic.replicationFactor)
             var overrides: [String: String] = [:]
             for (name, value) in InternalTopic(named: topic.name)?.pinnedConfigs ?? [] {
                 overrides[name] = value
@@ -91,5 +104,29 @@ package final class CreateTopicsHandler: AnyBrokerHandler {
         result.name = name
         (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
         return result
+    }
+}
+
+extension CreateTopicsHandler: AuditedHandler {
+    package static func changes(
+        _ request: CreateTopicsRequest, _ response: CreateTopicsResponse, version: Int16
+    ) -> [AdminChange] {
+        if request.validateOnly { return [] }
+        let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
+        return response.topics.map { result in
+            var parts = ["create topic"]
+            if let topic = asked[result.name] {
+                let partitions =
+                    topic.assignments.isEmpty ? Int(topic.numPartitions) : topic.assignments.count
+                let replicas = topic.assignments.first?.brokerIds.count ?? Int(topic.replicationFactor)
+                if partitions != -1 { parts.append("partitions=\(partitions)") }
+                if replicas != -1 { parts.append("replication.factor=\(replicas)") }
+                parts += topic.configs.map {
+                    ConfigChanges.assignment($0.name, $0.value, in: ConfigCatalogue.topic)
+                }
+            }
+            return AdminChange(
+                Access(.create, topic: result.name), parts.joined(separator: " "), error: result.errorCode)
+        }
     }
 }

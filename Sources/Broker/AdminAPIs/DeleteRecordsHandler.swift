@@ -11,15 +11,16 @@ package final class DeleteRecordsHandler: APIHandler {
 
     package init(deleter: RecordDeleter) { self.deleter = deleter }
 
-    package static func accesses(of request: DeleteRecordsRequest, version: Int16) -> [Access] {
-        request.topics.map { Access(.delete, topic: $0.name) }
-    }
+    /// `route` checks each topic.
+    package static func accesses(of request: DeleteRecordsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: DeleteRecordsRequest, with router: Router) -> Route<
         DeleteRecordsRequest
     > {
         let forwarding = Forwarding.toLeader(waitMs: max(request.timeoutMs, PendingFsync.waitMaxMs))
         return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, forwarding) {
+            router.denial(of: Access(.delete, topic: $0.name))
+        } destination: {
             router.leader(ofTopic: $0.name, partition: $1.partitionIndex)
         }
     }
@@ -66,5 +67,20 @@ package final class DeleteRecordsHandler: APIHandler {
             return topic
         }
         return response
+    }
+}
+
+extension DeleteRecordsHandler: AuditedHandler {
+    package static func changes(
+        _ request: DeleteRecordsRequest, _ response: DeleteRecordsResponse, version: Int16
+    ) -> [AdminChange] {
+        zip(request.topics, response.topics).flatMap { topic, results in
+            zip(topic.partitions, results.partitions).map { asked, result in
+                AdminChange(
+                    Access(.delete, topic: topic.name),
+                    "delete records of partition \(asked.partitionIndex) before offset \(asked.offset)",
+                    error: result.errorCode)
+            }
+        }
     }
 }

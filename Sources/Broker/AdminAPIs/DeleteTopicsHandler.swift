@@ -15,9 +15,8 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         self.controller = controller
     }
 
-    package static func accesses(of request: DeleteTopicsRequest, version: Int16) -> [Access] {
-        topics(in: request, version: version).map { Access(.delete, topic: $0.name ?? "", id: $0.id) }
-    }
+    /// `handle` checks each topic.
+    package static func accesses(of request: DeleteTopicsRequest, version: Int16) -> [Access] { [] }
 
     package static func errorResponse(to request: DeleteTopicsRequest, _ error: ErrorCode, version: Int16)
         -> DeleteTopicsResponse
@@ -33,8 +32,12 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         var response = DeleteTopicsResponse()
         var references: [TopicReference] = []
         let isForced = reply.context.clientID == InternalTopic.forceDeleteClientID
+        let permissions = loop.permissions(for: reply.context)
+        let mayDeleteAll = permissions.allows(Access(.delete, .cluster))
         for (name, id) in Self.topics(in: request, version: reply.version) {
-            if !isForced, let name = name ?? loop.image.topic(id)?.name,
+            if !mayDeleteAll, (name == nil) != (id == .zero), let denied = denial(name, id, permissions) {
+                response.responses.append(denied)
+            } else if !isForced, let name = name ?? loop.image.topic(id)?.name,
                 let rules = InternalTopic(named: name)
             {
                 response.responses.append(Self.result(name, id, rules.deletionError))
@@ -48,6 +51,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
                 response.responses.append(Self.result(name, id, MetadataError(.invalidRequest, reason)))
             }
         }
+        if references.isEmpty, !mayDeleteAll { return reply.send(response) }
         controller.submit(
             .deleteTopics(references), deadline: reply.context.deadline(afterMs: request.timeoutMs)
         ) { outcome in
@@ -65,6 +69,24 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         }
     }
 
+    /// Only a principal that may describe a topic learns whether it exists, or which name an id has.
+    private func denial(_ name: String?, _ id: TopicID, _ permissions: Permissions)
+        -> DeleteTopicsResponse.DeletableTopicResult?
+    {
+        let describe = Access(.describe, topic: name ?? "", id: id)
+        let isVisible = permissions.allows(describe)
+        var error = permissions.denial(of: Access(.delete, topic: name ?? "", id: id))
+        if let name {
+            if error == nil, !isVisible { error = permissions.denial(of: describe) }
+            if error != nil, isVisible, loop.image.topic(named: name) == nil {
+                error = .unknownTopicOrPartition
+            }
+        }
+        return error.map {
+            Self.result(name ?? (isVisible ? loop.image.topic(id)?.name : nil), id, MetadataError($0))
+        }
+    }
+
     private static func topics(in request: DeleteTopicsRequest, version: Int16) -> [(
         name: String?, id: TopicID
     )] {
@@ -78,5 +100,16 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         (result.name, result.topicId) = (name, id)
         (result.errorCode, result.errorMessage) = (error?.code.rawValue ?? 0, error?.message)
         return result
+    }
+}
+
+extension DeleteTopicsHandler: AuditedHandler {
+    package static func changes(
+        _ request: DeleteTopicsRequest, _ response: DeleteTopicsResponse, version: Int16
+    ) -> [AdminChange] {
+        response.responses.map { result in
+            let resource: Access.Resource = result.name.map { .topic($0.exact) } ?? .topicID(result.topicId)
+            return AdminChange(Access(.delete, resource), "delete topic", error: result.errorCode)
+        }
     }
 }

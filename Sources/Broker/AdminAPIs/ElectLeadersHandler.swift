@@ -85,3 +85,22 @@ package final class ElectLeadersHandler: AnyBrokerHandler {
         return response
     }
 }
+
+extension ElectLeadersHandler: AuditedHandler {
+    package static func changes(
+        _ request: ElectLeadersRequest, _ response: ElectLeadersResponse, version: Int16
+    ) -> [AdminChange] {
+        let kind = request.electionType == 1 ? "unclean" : "preferred"
+        guard response.errorCode == 0 else {
+            return [AdminChange(Access(.alter, .cluster), "elect \(kind) leaders", error: response.errorCode)]
+        }
+        return response.replicaElectionResults.flatMap { topic in
+            let name = String(topic.topic.unicodeScalars.prefix(TopicName.lengthMax))
+            return topic.partitionResult.filter { $0.errorCode != ErrorCode.electionNotNeeded.rawValue }.map {
+                AdminChange(
+                    Access(.alter, .cluster), "elect \(kind) leader of \(name)-\($0.partitionId)",
+                    error: $0.errorCode)
+            }
+        }
+    }
+}

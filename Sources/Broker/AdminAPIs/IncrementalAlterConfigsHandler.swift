@@ -15,17 +15,16 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
         self.controller = controller
     }
 
+    /// `route` checks each resource.
     package static func accesses(of request: IncrementalAlterConfigsRequest, version: Int16) -> [Access] {
-        request.resources.map {
-            Access(.alterConfigs, configResource: $0.resourceType, name: $0.resourceName)
-        }
+        []
     }
 
     package static func route(_ request: IncrementalAlterConfigsRequest, with router: Router) -> Route<
         IncrementalAlterConfigsRequest
     > {
         Route(request, items: \.resources, appending: \.responses, .toBroker) {
-            router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
+            router.destination(for: .alterConfigs, onConfigResource: $0.resourceType, name: $0.resourceName)
         }
     }
 
@@ -81,5 +80,25 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
             return result
         }
         return response
+    }
+}
+
+extension IncrementalAlterConfigsHandler: AuditedHandler {
+    package static func changes(
+        _ request: IncrementalAlterConfigsRequest, _ response: IncrementalAlterConfigsResponse, version: Int16
+    ) -> [AdminChange] {
+        if request.validateOnly { return [] }
+        var errors: [ConfigChanges.Key: Int16] = [:]
+        for result in response.responses {
+            errors[ConfigChanges.Key(type: result.resourceType, name: result.resourceName)] = result.errorCode
+        }
+        return request.resources.map { resource in
+            ConfigChanges.audit(
+                type: resource.resourceType, name: resource.resourceName,
+                resource.configs.map {
+                    (ConfigAlteration.Operation(rawValue: $0.configOperation), $0.name, $0.value)
+                },
+                isReplacement: false, errors)
+        }
     }
 }

@@ -43,3 +43,14 @@ package final class UnregisterBrokerHandler: AnyBrokerHandler {
         controller.submit(.unregisterBroker(id)) { respond($0.error) }
     }
 }
+
+extension UnregisterBrokerHandler: AuditedHandler {
+    package static func changes(
+        _ request: UnregisterBrokerRequest, _ response: UnregisterBrokerResponse, version: Int16
+    ) -> [AdminChange] {
+        [
+            AdminChange(
+                Access(.alter, .cluster), "unregister broker \(request.brokerId)", error: response.errorCode)
+        ]
+    }
+}

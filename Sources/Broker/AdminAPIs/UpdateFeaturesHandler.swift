@@ -58,3 +58,16 @@ package final class UpdateFeaturesHandler: AnyBrokerHandler {
         return response
     }
 }
+
+extension UpdateFeaturesHandler: AuditedHandler {
+    package static func changes(
+        _ request: UpdateFeaturesRequest, _ response: UpdateFeaturesResponse, version: Int16
+    ) -> [AdminChange] {
+        if request.validateOnly { return [] }
+        return request.featureUpdates.map {
+            AdminChange(
+                Access(.alter, .cluster), "set feature \($0.feature) to level \($0.maxVersionLevel)",
+                error: response.errorCode)
+        }
+    }
+}

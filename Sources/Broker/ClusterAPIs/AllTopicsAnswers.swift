@@ -12,6 +12,9 @@ struct AllTopicsAnswers {
         let version: Int16
         let tellsClusterOperations: Bool
         let tellsTopicOperations: Bool
+        /// Set if there is an authorizer. A change of the ACLs is also a new topology version.
+        var principal: Principal?
+        var address: String = ""
 
         /// - Returns: nil: the request is for some topics only.
         init?(_ request: MetadataRequest, version: Int16, listener: String) {

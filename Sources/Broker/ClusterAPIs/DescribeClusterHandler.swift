@@ -44,7 +44,7 @@ package final class DescribeClusterHandler: AnyBrokerHandler {
             return broker
         }
         if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = loop.permissions(for: reply.context).clusterOperations
         }
         reply.send(response)
     }

@@ -10,18 +10,16 @@ package final class DescribeConfigsHandler: APIHandler {
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
+    /// `route` checks each resource.
     @_optimize(none)
-    package static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] {
-        request.resources.map {
-            Access(.describeConfigs, configResource: $0.resourceType, name: $0.resourceName)
-        }
-    }
+    package static func accesses(of request: DescribeConfigsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: DescribeConfigsRequest, with router: Router) -> Route<
         DescribeConfigsRequest
     > {
         Route(request, items: \.resources, appending: \.results, .toBroker) {
-            router.owner(ofConfigResource: $0.resourceType, name: $0.resourceName)
+            router.destination(
+                for: .describeConfigs, onConfigResource: $0.resourceType, name: $0.resourceName)
         }
     }
 

@@ -16,10 +16,10 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
+    /// `handle` checks each topic.
     @_optimize(none)
     package static func accesses(of request: DescribeTopicPartitionsRequest, version: Int16) -> [Access] {
-        request.topics.isEmpty
-            ? [Access(.describe, .cluster)] : request.topics.map { Access(.describe, topic: $0.name) }
+        []
     }
 
     @_optimize(none)
@@ -52,7 +52,16 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
         }
         var response = DescribeTopicPartitionsResponse()
         var budget = max(1, min(Int(request.responsePartitionLimit), view.config.requestPartitionsMax))
+        let permissions = loop.permissions(for: reply.context)
         for name in names {
+            // The cursor's index applies only to its own topic.
+            defer { first = 0 }
+            if request.topics.isEmpty {
+                guard permissions.allows(Access(.describe, topic: name)) else { continue }
+            } else if let error = permissions.denial(of: Access(.describe, topic: name)) {
+                response.topics.append(Self.failure(of: name, error))
+                continue
+            }
             guard let topic = view.image.topic(named: name) else {
                 response.topics.append(
                     Self.failure(
@@ -62,8 +71,11 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
             }
             let start = min(first, topic.partitionCount)
             let end = min(topic.partitionCount, start + Int32(clamping: budget))
-            first = 0
-            if budget > 0 { response.topics.append(Self.describe(topic, start..<end, in: view)) }
+            if budget > 0 {
+                var result = Self.describe(topic, start..<end, in: view)
+                result.topicAuthorizedOperations = permissions.operations(on: .topic(name.exact))
+                response.topics.append(result)
+            }
             budget -= Int(end - start)
             if end < topic.partitionCount {
                 var next = DescribeTopicPartitionsResponse.Cursor()
@@ -87,7 +99,6 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
     {
         var topic = TopicResult()
         (topic.name, topic.topicId, topic.isInternal) = (state.name, state.id, state.isInternal)
-        topic.topicAuthorizedOperations = AuthorizedOperations.topic
         topic.partitions = indexes.map { index in
             guard let partition = view.image.partition(state.id, index) else {
                 invariantFailed("\(state.name)-\(index) of \(state.partitionCount) is missing")
@@ -108,7 +119,8 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
 
     private static func failure(of name: String, _ error: ErrorCode) -> TopicResult {
         var topic = TopicResult()
-        (topic.name, topic.errorCode, topic.isInternal) = (name, error.rawValue, TopicName.isInternal(name))
+        (topic.name, topic.errorCode) = (name, error.rawValue)
+        topic.isInternal = error != .topicAuthorizationFailed && TopicName.isInternal(name)
         return topic
     }
 }

@@ -7,16 +7,29 @@ package import Requests
 package import Vocabulary
 
 /// FindCoordinator (10). The first request creates the coordinator's topic. Source: KIP-699.
-package final class FindCoordinatorHandler: AnyBrokerHandler {
+package final class FindCoordinatorHandler: APIHandler {
     private let loop: LoopEnvironment
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
+    /// `route` checks each key.
     @_optimize(none)
-    package static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] {
-        (version >= 4 ? request.coordinatorKeys : [request.key]).map {
-            request.keyType == 0 ? Access(.describe, group: $0) : Access(.describe, transactionalID: $0)
+    package static func accesses(of request: FindCoordinatorRequest, version: Int16) -> [Access] { [] }
+
+    package static func route(_ request: FindCoordinatorRequest, with router: Router) -> Route<
+        FindCoordinatorRequest
+    > {
+        guard router.hasAuthorizer, request.keyType == 0 || request.keyType == 1 else {
+            return Route(to: .here)
         }
+        func destination(_ key: String) -> Destination {
+            let resource: Access.Resource =
+                request.keyType == 0 ? .group(key.exact) : .transactionalID(key.exact)
+            return router.denial(of: Access(.describe, resource)) ?? .here
+        }
+        guard router.version >= 4 else { return Route(to: destination(request.key)) }
+        return Route(
+            request, items: \.coordinatorKeys, results: \.coordinators, .toBroker, destination: destination)
     }
 
     @_optimize(none)

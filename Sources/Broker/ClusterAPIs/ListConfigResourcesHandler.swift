@@ -39,8 +39,14 @@ package final class ListConfigResourcesHandler: AnyBrokerHandler {
             }
         }
         var response = ListConfigResourcesResponse()
+        let permissions = loop.permissions(for: reply.context)
         for kind in kinds {
-            response.configResources += names(of: kind).map { name in
+            let visible = names(of: kind).filter { name in
+                kind != .topic && kind != .group
+                    || permissions.allows(Access(.describe, configResource: kind.rawValue, name: name))
+                    || permissions.allows(Access(.describeConfigs, configResource: kind.rawValue, name: name))
+            }
+            response.configResources += visible.map { name in
                 var resource = ListConfigResourcesResponse.ConfigResource()
                 (resource.resourceName, resource.resourceType) = (name, kind.rawValue)
                 return resource

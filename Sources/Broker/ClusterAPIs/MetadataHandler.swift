@@ -10,7 +10,7 @@ package import Vocabulary
 /// (authorized operations), KIP-516 (topic ids).
 package final class MetadataHandler: AnyBrokerHandler {
     private static let permanentCreationErrors: [ErrorCode] = [
-        .invalidTopicException, .invalidReplicationFactor, .invalidConfig,
+        .invalidTopicException, .invalidReplicationFactor, .invalidConfig, .topicAuthorizationFailed,
     ]
 
     private var allTopics: AllTopicsAnswers = AllTopicsAnswers()
@@ -19,11 +19,9 @@ package final class MetadataHandler: AnyBrokerHandler {
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
+    /// `handle` checks each topic.
     @_optimize(none)
-    package static func accesses(of request: MetadataRequest, version: Int16) -> [Access] {
-        guard !request.asksForAllTopics(version: version) else { return [Access(.describe, .cluster)] }
-        return (request.topics ?? []).map { Access(.describe, topic: $0.name ?? "", id: $0.topicId) }
-    }
+    package static func accesses(of request: MetadataRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func errorResponse(to request: MetadataRequest, _ error: ErrorCode, version: Int16)
@@ -37,31 +35,52 @@ package final class MetadataHandler: AnyBrokerHandler {
 
     package func handle(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
         let context = reply.context
-        if let form = AllTopicsAnswers.Form(
+        if var form = AllTopicsAnswers.Form(
             request, version: context.version, listener: context.origin.listener)
         {
+            if loop.hasAuthorizer {
+                (form.principal, form.address) = (context.origin.principal, context.origin.address)
+            }
             let cached = allTopics.response(form, topologyVersion: loop.topology.version) {
                 EncodedResponse(describe(request, context), for: context)
             }
             return reply.send(encoded: cached.readdressed(to: context))
         }
-        let missing = namesToCreate(request, version: context.version)
-        if missing.isEmpty { return reply.send(describe(request, context)) }
+        let (missing, denied) = namesToCreate(request, context)
+        if missing.isEmpty { return reply.send(describe(request, context, creationErrors: denied)) }
         let callback = LoopCallback<[ExactText: ErrorCode]>(on: loop.id) { [unowned self] errors in
-            reply.send(describe(request, context, creationErrors: errors))
+            // Clients repeat the request while a creation fails, so only successes are audited.
+            let changes = missing.filter { errors[$0] == nil && loop.topology.image.topicIDs[$0] != nil }.map
+            {
+                AdminChange(Access(.create, topic: $0), "create topic automatically", error: 0)
+            }
+            AdminChange.audit(changes, of: context, in: loop.turn)
+            reply.send(describe(request, context, creationErrors: errors.merging(denied) { $1 }))
         }
         loop.post(.control(.createTopics(missing, callback)))
     }
 
-    private func namesToCreate(_ request: MetadataRequest, version: Int16) -> [String] {
-        guard loop.broker.config.autoCreateTopics, version < 4 || request.allowAutoTopicCreation,
-            request.isValid(version: version)
-        else { return [] }
-        return request.uniqueTopics.compactMap { topic in
-            guard topic.topicId == .zero, let name = topic.name, loop.topology.image.topicIDs[name] == nil
-            else { return nil }
-            return TopicName.problem(name) == nil && name != TopicName.clusterMetadata ? name : nil
+    private func namesToCreate(_ request: MetadataRequest, _ context: RequestContext) -> (
+        allowed: [String], denied: [ExactText: ErrorCode]
+    ) {
+        guard loop.broker.config.autoCreateTopics, context.version < 4 || request.allowAutoTopicCreation,
+            request.isValid(version: context.version)
+        else { return ([], [:]) }
+        let permissions = loop.permissions(for: context)
+        var (allowed, denied) = ([String](), [ExactText: ErrorCode]())
+        for topic in request.uniqueTopics {
+            guard topic.topicId == .zero, let name = topic.name, loop.topology.image.topicIDs[name] == nil,
+                permissions.allows(Access(.describe, topic: name))
+            else { continue }
+            if let error = permissions.denial(
+                of: Access(.create, topic: name), unless: Access(.create, .cluster))
+            {
+                denied[name] = error
+            } else if TopicName.problem(name) == nil, name != TopicName.clusterMetadata {
+                allowed.append(name)
+            }
         }
+        return (allowed, denied)
     }
 
     private func describe(
@@ -79,21 +98,31 @@ package final class MetadataHandler: AnyBrokerHandler {
             return broker
         }
         (response.clusterId, response.controllerId) = (view.clusterID, view.controllerID.value)
+        let permissions = loop.permissions(for: context)
         if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = permissions.clusterOperations
         }
         guard isValid else { return response }
-        let operations =
-            request.includeTopicAuthorizedOperations
-            ? AuthorizedOperations.topic : AuthorizedOperations.omitted
+        func described(_ state: TopicState) -> MetadataResponse.MetadataResponseTopic {
+            var topic = Self.describe(state, in: view)
+            if request.includeTopicAuthorizedOperations {
+                topic.topicAuthorizedOperations = permissions.operations(on: .topic(state.name.exact))
+            }
+            return topic
+        }
         if request.asksForAllTopics(version: version) {
-            response.topics = view.image.topicsByName.map { Self.describe($0, operations, in: view) }
+            response.topics = view.image.topicsByName.filter {
+                permissions.allows(Access(.describe, topic: $0.name))
+            }.map(described)
             return response
         }
         response.topics = request.uniqueTopics.map { asked in
             let (id, name) = (asked.topicId, asked.name ?? "")
+            if let error = permissions.denial(of: Access(.describe, topic: name, id: id)) {
+                return Self.failure(of: id == .zero ? name : nil, id, error)
+            }
             if let topic = id == .zero ? view.image.topic(named: name) : view.image.topic(id) {
-                return Self.describe(topic, operations, in: view)
+                return described(topic)
             }
             if id != .zero { return Self.failure(of: nil, id, .unknownTopicId) }
             if TopicName.problem(name) != nil { return Self.failure(of: name, id, .invalidTopicException) }
@@ -107,12 +136,11 @@ package final class MetadataHandler: AnyBrokerHandler {
         return response
     }
 
-    private static func describe(_ state: TopicState, _ operations: Int32, in view: ClusterView)
+    private static func describe(_ state: TopicState, in view: ClusterView)
         -> MetadataResponse.MetadataResponseTopic
     {
         var topic = MetadataResponse.MetadataResponseTopic()
         (topic.name, topic.topicId, topic.isInternal) = (state.name, state.id, state.isInternal)
-        topic.topicAuthorizedOperations = operations
         topic.partitions = view.image.partitions(of: state).enumerated().map { index, partition in
             let (error, leader) = view.leader(of: partition)
             var result = MetadataResponse.MetadataResponsePartition()
@@ -131,7 +159,7 @@ package final class MetadataHandler: AnyBrokerHandler {
     {
         var topic = MetadataResponse.MetadataResponseTopic()
         (topic.name, topic.topicId, topic.errorCode) = (name, id, error.rawValue)
-        topic.isInternal = name.map(TopicName.isInternal) ?? false
+        topic.isInternal = error != .topicAuthorizationFailed && name.map(TopicName.isInternal) ?? false
         return topic
     }
 }

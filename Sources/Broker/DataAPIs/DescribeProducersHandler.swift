@@ -12,10 +12,9 @@ package final class DescribeProducersHandler: APIHandler {
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
+    /// `route` checks each topic.
     @_optimize(none)
-    package static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] {
-        request.topics.map { Access(.read, topic: $0.name) }
-    }
+    package static func accesses(of request: DescribeProducersRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func route(_ request: DescribeProducersRequest, with router: Router) -> Route<
@@ -25,6 +24,8 @@ package final class DescribeProducersHandler: APIHandler {
             withoutDuplicates(request), topics: \.topics, \.partitionIndexes, results: \.topics, \.partitions,
             .toLeader(waitMs: 0)
         ) {
+            router.denial(of: Access(.read, topic: $0.name))
+        } destination: {
             router.leader(ofTopic: $0.name, partition: $1)
         }
     }

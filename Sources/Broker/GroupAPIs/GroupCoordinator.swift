@@ -47,6 +47,16 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     var supportsConsumerProtocol: Bool { loop.topology.image.features[FeatureRange.groupVersion] ?? 0 >= 1 }
 
+    func permissions(for context: RequestContext) -> Permissions { loop.permissions(for: context) }
+
+    /// Decides which topics the sender's subscription pattern may match. Nil without an authorizer.
+    func topicViewer(for context: RequestContext) -> TopicViewer? {
+        guard loop.hasAuthorizer, let allows = permissions(for: context).detached else { return nil }
+        return TopicViewer(principal: context.origin.principal.name, address: context.origin.address) {
+            topic, acls in allows(Access(.describe, .topic(topic)), acls)
+        }
+    }
+
     /// Applies `change` to the group's machine, and sends its response once the resulting records are committed.
     func update<Request: RequestMessage>(
         _ group: String, _ request: Request, _ reply: Reply<Request.Response>,
@@ -87,6 +97,7 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     private var settings: GroupSettings {
         var settings = GroupSettings(loop.configs)
+        settings.consumer.authorizesPatterns = loop.hasAuthorizer
         if let topic = loop.topology.topic(named: TopicName.consumerOffsets) {
             settings.recordBytesMax = topic.config.log.maxMessageBytes
         }

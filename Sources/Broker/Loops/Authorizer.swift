@@ -1,3 +1,4 @@
+package import Metadata
 package import Vocabulary
 
 /// The identity of a request's sender, in Kafka's form `type:name`.
@@ -10,18 +11,52 @@ package struct Principal: Hashable, Sendable {
 }
 
 /// An operation on a resource, which a request needs permission for (KIP-11).
-package struct Access: Equatable, Sendable {
-    package enum Operation: Sendable {
-        case read, write, create, delete, alter, describe
+package struct Access: Hashable, Sendable {
+    /// The raw values are Kafka's codes.
+    package enum Operation: Int8, Sendable {
+        case read = 3
+        case write, create, delete, alter, describe
         case clusterAction, describeConfigs, alterConfigs, idempotentWrite
+        case createTokens, describeTokens, twoPhaseCommit
+
+        package var acl: ACLOperation { ACLOperation(rawValue: rawValue)! }
     }
 
-    package enum Resource: Equatable, Sendable {
+    package enum Resource: Hashable, Sendable {
         case cluster
         case topic(ExactText)
+        /// `Permissions` resolves it to the topic's name, so an authorizer never sees it.
         case topicID(TopicID)
+        /// At least one topic, whether it exists or not (KIP-679).
+        case anyTopic
         case group(ExactText)
         case transactionalID(ExactText)
+        /// By token id.
+        case delegationToken(ExactText)
+        /// By principal, such as `User:alice` (KIP-373).
+        case user(ExactText)
+
+        package var type: ACLResourceType {
+            switch self {
+            case .cluster: .cluster
+            case .topic, .topicID, .anyTopic: .topic
+            case .group: .group
+            case .transactionalID: .transactionalID
+            case .delegationToken: .delegationToken
+            case .user: .user
+            }
+        }
+
+        package var name: ExactText {
+            switch self {
+            case .cluster: ACLBinding.clusterName
+            case .topicID(let id): id.description.exact
+            case .anyTopic: ACLBinding.anyResource
+            case .topic(let name), .group(let name), .transactionalID(let name), .delegationToken(let name),
+                .user(let name):
+                name
+            }
+        }
     }
 
     package let operation: Operation
@@ -43,17 +78,27 @@ package struct Access: Equatable, Sendable {
         self.init(operation, .transactionalID(transactionalID.exact))
     }
 
+    /// What brokers need for the requests that they send each other.
+    package static let clusterAction: Access = Access(.clusterAction, .cluster)
+
     package var errorIfDenied: ErrorCode {
         switch resource {
         case .cluster: .clusterAuthorizationFailed
-        case .topic, .topicID: .topicAuthorizationFailed
+        case .topic, .topicID, .anyTopic: .topicAuthorizationFailed
         case .group: .groupAuthorizationFailed
         case .transactionalID: .transactionalIdAuthorizationFailed
+        case .delegationToken, .user: .delegationTokenAuthorizationFailed
         }
     }
 }
 
-/// Called on every data loop, for each resource of each request that arrives on a connection.
+/// Decides accesses, on all loops of one broker. Handlers use it through `Permissions`.
 package protocol Authorizer: Sendable {
-    func allows(_ access: Access, for origin: RequestOrigin) -> Bool
+    var denials: DenialLog { get }
+
+    /// Whether the principal may do everything, whatever the ACLs say.
+    func isSuperUser(_ principal: Principal) -> Bool
+
+    /// The result is cached for as long as `acls.generation` and the origin stay the same.
+    func allows(_ access: Access, for origin: RequestOrigin, acls: ACLIndex) -> Bool
 }

@@ -23,18 +23,6 @@ struct EndpointServices {
     let loop: LoopEnvironment
     let responder: Responder
     let peers: PeerConnections
-
-    /// The error for the first permission that the sender lacks.
-    func denial(of accesses: [Access], for origin: RequestOrigin, by authorizer: any Authorizer) -> ErrorCode?
-    {
-        accesses.first { access in
-            // An id without a topic stays as it is.
-            guard case .topicID(let id) = access.resource, let topic = loop.topology.image.topic(id) else {
-                return !authorizer.allows(access, for: origin)
-            }
-            return !authorizer.allows(Access(access.operation, topic: topic.name), for: origin)
-        }?.errorIfDenied
-    }
 }
 
 final class InPlaceEndpoint<Handler: InPlaceHandler>: APIEndpoint {
@@ -54,22 +42,8 @@ final class InPlaceEndpoint<Handler: InPlaceHandler>: APIEndpoint {
     ) throws(WireError) {
         connection.client.affinity.pin()
         connection.targetLoop = nil
-        var denial: ErrorCode?
-        if let authorizer = services.loop.authorizer { denial = try authorize(body, context, authorizer) }
         try handler.handle(
-            InPlaceRequest(
-                body: body, context: context, connection: connection, sequence: sequence, denial: denial))
-    }
-
-    @inline(never)
-    private func authorize(
-        _ body: UnsafeMutableRawBufferPointer, _ context: RequestContext, _ authorizer: any Authorizer
-    ) throws(WireError) -> ErrorCode? {
-        guard Handler.Request.validVersions.contains(context.version) else { return .unsupportedVersion }
-        var at = 0
-        let request = try Handler.Request(body.bytes, &at, version: context.version)
-        let accesses = Handler.accesses(of: request, version: context.version)
-        return services.denial(of: accesses, for: context.origin, by: authorizer)
+            InPlaceRequest(body: body, context: context, connection: connection, sequence: sequence))
     }
 
     func post(_ body: [UInt8], _ context: RequestContext) {
@@ -102,9 +76,9 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
     ) throws(WireError) {
         var at = 0
         let request = try Request(body.bytes, &at, version: context.version)
-        if let authorizer = services.loop.authorizer {
+        if services.loop.hasAuthorizer {
             let accesses = Handler.accesses(of: request, version: context.version)
-            if let error = services.denial(of: accesses, for: context.origin, by: authorizer) {
+            if let error = services.loop.permissions(for: context).denial(ofAny: accesses) {
                 return Handler.reply(to: request, context, by: services.responder).fail(error)
             }
         }
@@ -145,9 +119,12 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
         case .here: break
         case .loop(let index): loop = LoopID(index)
         case .broker(let broker): return forward(request, context, to: broker, forwarding)
+        case .denied(let code):
+            let error = ErrorCode(rawValue: code) ?? .unknownServerError
+            return Handler.reply(to: request, context, by: services.responder).fail(error)
         }
         if let handler, loop == home, context.origin.kind != .local {
-            return handler.handle(request, Handler.reply(to: request, context, by: services.responder))
+            return handler.execute(request, context, by: services.responder)
         }
         let routed = RoutedRequest(context: context, body: body())
         switch loop {

@@ -3,17 +3,16 @@ package import Messages
 package import Vocabulary
 package import Wire
 
-/// What the dispatcher must know about an API before it runs a request.
-package protocol APIDefinition: AnyObject, SendableMetatype {
-    associatedtype Request: RequestMessage
-
-    /// The permissions that the request needs. It is rejected if any one is missing.
-    static func accesses(of request: Request, version: Int16) -> [Access]
-}
-
 /// The handler of one API. Each loop that executes the API has its own instance.
-package protocol APIHandler: APIDefinition {
+package protocol APIHandler: AnyObject, SendableMetatype {
+    associatedtype Request: RequestMessage
     typealias Response = Request.Response
+
+    /// The permissions that the whole request needs. It is rejected if any one is missing.
+    ///
+    /// Where each resource has its own result, `route` sends the denied ones to `Destination.denied`, or `handle`
+    /// checks them with `Permissions`. Listings are filtered in `handle`.
+    static func accesses(of request: Request, version: Int16) -> [Access]
 
     /// Where the request runs.
     static func route(_ request: Request, with router: Router) -> Route<Request>
@@ -23,6 +22,11 @@ package protocol APIHandler: APIDefinition {
 
     /// Must respond exactly once, now or later.
     func handle(_ request: Request, _ reply: Reply<Response>)
+
+    /// Receives the response of a request that this loop executes. `AuditedHandler` implements it.
+    static func auditor(of request: Request, _ context: RequestContext, in turn: LoopTurn) -> (
+        (EncodedResponse) -> Void
+    )?
 }
 
 /// An API that every broker can answer by itself.
@@ -33,8 +37,10 @@ extension AnyBrokerHandler {
 }
 
 /// Produce and Fetch, which parse the receive buffer in place and write their responses by hand. They run on
-/// the connection's loop, and forward the partitions that other brokers lead themselves.
-package protocol InPlaceHandler: APIDefinition {
+/// the connection's loop. They authorize each topic, and forward the partitions that other brokers lead, themselves.
+package protocol InPlaceHandler: AnyObject, SendableMetatype {
+    associatedtype Request: RequestMessage
+
     /// The versions that `handle` takes and ApiVersions lists.
     static var versions: ClosedRange<Int16> { get }
 
@@ -51,13 +57,10 @@ package struct InPlaceRequest {
     package let context: RequestContext
     package let connection: BrokerConnection
     package let sequence: UInt64
-    /// Set if authorization failed. The handler must then only report this error.
-    package let denial: ErrorCode?
 
     /// The same request, after its body was copied out of the receive buffer.
     package func moved(to body: UnsafeMutableRawBufferPointer) -> InPlaceRequest {
-        InPlaceRequest(
-            body: body, context: context, connection: connection, sequence: sequence, denial: denial)
+        InPlaceRequest(body: body, context: context, connection: connection, sequence: sequence)
     }
 }
 

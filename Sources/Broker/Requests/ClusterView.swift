@@ -78,17 +78,3 @@ package final class ClusterView {
         return (endpoint.host, Int32(endpoint.port))
     }
 }
-
-/// What everyone may do while there is no authorizer, as bits by Kafka's operation numbers (KIP-430).
-package enum AuthorizedOperations {
-    /// Not asked for.
-    package static let omitted = Int32.min
-    /// read, write, create, delete, alter, describe, describe configs, alter configs.
-    package static let topic = bits([3, 4, 5, 6, 7, 8, 10, 11])
-    /// read, delete, describe, describe configs, alter configs.
-    package static let group = bits([3, 6, 8, 10, 11])
-    /// create, alter, describe, cluster action, describe configs, alter configs, idempotent write.
-    package static let cluster = bits([5, 7, 8, 9, 10, 11, 12])
-
-    private static func bits(_ operations: [Int32]) -> Int32 { operations.reduce(0) { $0 | 1 << $1 } }
-}

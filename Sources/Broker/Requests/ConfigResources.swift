@@ -15,7 +15,10 @@ extension Access {
 
 extension Router {
     /// Only the broker itself knows its static configuration and log level.
-    package func owner(ofConfigResource type: Int8, name: String) -> Destination {
+    package func destination(for operation: Access.Operation, onConfigResource type: Int8, name: String)
+        -> Destination
+    {
+        if let denied = denial(of: Access(operation, configResource: type, name: name)) { return denied }
         let kind = ConfigResource.Kind(rawValue: type)
         guard kind == .broker || kind == .brokerLogger, let id = Int32(name) else { return .here }
         return broker(BrokerID(id))

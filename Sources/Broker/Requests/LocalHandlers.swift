@@ -15,7 +15,7 @@ package final class LocalHandlers {
             do throws(WireError) {
                 let request = try Handler.Request(
                     routed.body.span.bytes, &at, version: routed.context.version)
-                handler.handle(request, Handler.reply(to: request, routed.context, by: responder))
+                handler.execute(request, routed.context, by: responder)
             } catch {
                 invariantFailed("a routed \(Handler.Request.self) does not decode: \(error)")
             }

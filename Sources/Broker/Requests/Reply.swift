@@ -27,6 +27,7 @@ package final class UntypedReply {
     let context: RequestContext
     private let responder: Responder
     private let errorResponse: (ErrorCode, RequestContext) -> EncodedResponse
+    fileprivate var auditor: ((EncodedResponse) -> Void)?
 
     fileprivate init(
         _ context: RequestContext, _ responder: Responder,
@@ -37,7 +38,10 @@ package final class UntypedReply {
         self.errorResponse = errorResponse
     }
 
-    func send(_ response: EncodedResponse) { responder.send(response, for: context) }
+    func send(_ response: EncodedResponse) {
+        auditor?(response)
+        responder.send(response, for: context)
+    }
 
     package func send(_ response: EncodedResponse, ifTooLarge error: ErrorCode) {
         if response.isTooLarge { fail(error) } else { send(response) }
@@ -47,6 +51,13 @@ package final class UntypedReply {
 }
 
 extension APIHandler {
+    /// Runs a request that has reached its destination.
+    func execute(_ request: Request, _ context: RequestContext, by responder: Responder) {
+        let reply = Self.reply(to: request, context, by: responder)
+        reply.untyped.auditor = Self.auditor(of: request, context, in: responder.turn)
+        handle(request, reply)
+    }
+
     static func reply(to request: Request, _ context: RequestContext, by responder: Responder) -> Reply<
         Response
     > {

@@ -4,7 +4,7 @@ import Vocabulary
 
 /// The reply path of one loop. Takes a response to its target, wherever that is.
 package final class Responder {
-    private let turn: LoopTurn
+    let turn: LoopTurn
     private let connections: ClientConnections?
 
     /// - Parameter connections: nil on the control and quorum loops.

@@ -7,6 +7,8 @@ package enum Destination: Hashable, Comparable {
     /// Another data loop of this broker.
     case loop(Int)
     case broker(BrokerID)
+    /// Nowhere: the handler's error response reports this error code. See `Router.denial`.
+    case denied(Int16)
 }
 
 /// What applies when a request goes to another broker.
@@ -134,17 +136,21 @@ package struct Route<Request: RequestMessage> {
     }
 
     /// Splits a request by the partitions of its topics.
+    /// - Parameter denial: the destination for all partitions of a topic that the sender may not use.
     package init<Topic, Partition, TopicResult, Result>(
         _ request: Request, topics: WritableKeyPath<Request, [Topic]>,
         _ partitions: WritableKeyPath<Topic, [Partition]>,
         results: WritableKeyPath<Response, [TopicResult]>,
         _ partitionResults: WritableKeyPath<TopicResult, [Result]>,
-        _ forwarding: Forwarding, destination: (Topic, Partition) -> Destination
+        _ forwarding: Forwarding, denial: (Topic) -> Destination?,
+        destination: (Topic, Partition) -> Destination
     ) {
         let all = request[keyPath: topics]
+        let denials = all.map(denial)
         var items: [(topic: Int, partition: Partition)] = []
         for (index, topic) in all.enumerated() { items += topic[keyPath: partitions].map { (index, $0) } }
-        self.init(items: items.map { destination(all[$0.topic], $0.partition) }, forwarding) { positions in
+        let destinations = items.map { denials[$0.topic] ?? destination(all[$0.topic], $0.partition) }
+        self.init(items: destinations, forwarding) { positions in
             var picked: [Topic] = []
             var last = -1
             for position in positions {

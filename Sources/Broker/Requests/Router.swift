@@ -38,6 +38,18 @@ package struct Router {
     package var version: Int16 { context.version }
     package var topology: Topology { loop.topology }
 
+    package var permissions: Permissions { loop.permissions(for: context) }
+    package var hasAuthorizer: Bool { loop.hasAuthorizer }
+
+    /// The destination for a part of the request that the sender lacks the permission for.
+    /// - Parameter alternative: another permission that is sufficient.
+    /// - Returns: nil if the access is allowed.
+    package func denial(of access: Access, unless alternative: Access? = nil) -> Destination? {
+        guard loop.hasAuthorizer else { return nil }
+        if let alternative, permissions.allows(alternative) { return nil }
+        return permissions.denial(of: access).map { .denied($0.rawValue) }
+    }
+
     /// The client could not choose its broker, and has not said which one it wanted.
     package var isBrokerAmbiguous: Bool {
         forwards && context.origin.intendedBroker == nil && loop.routes.isShared(context.origin.listener)

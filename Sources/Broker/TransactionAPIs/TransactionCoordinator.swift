@@ -53,6 +53,10 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         self.dispatcher = dispatcher
     }
 
+    var image: ClusterImage { loop.topology.image }
+
+    func permissions(for context: RequestContext) -> Permissions { loop.permissions(for: context) }
+
     /// - Parameter ids: empty if the controller is unavailable.
     package func producerIDsAllocated(_ ids: Range<Int64>) {
         isRequestingProducerIDs = false

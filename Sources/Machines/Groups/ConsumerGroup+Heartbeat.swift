@@ -16,7 +16,7 @@ struct GroupRefusal: Error {
 
 extension ConsumerGroup {
     /// A member is here, and may have joined, changed its mind, or let go of something.
-    func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ caller: Caller, _ image: ClusterImage) throws(GroupRefusal) -> ConsumerGroupHeartbeatResponse {
+    func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ caller: Caller, _ viewer: TopicViewer?, _ image: ClusterImage) throws(GroupRefusal) -> ConsumerGroupHeartbeatResponse {
         let owned = request.topicPartitions.map { PartitionSet($0.map { ($0.topicId, $0.partitions) }) }
         let isJoining = request.memberEpoch == 0
         var member = try self.member(request, owned)
@@ -29,6 +29,7 @@ extension ConsumerGroup {
         if let topics = request.subscribedTopicNames { member.topics = Set(topics.map(\.exact)).sorted() }
         if let pattern = request.subscribedTopicRegex { member.pattern = pattern.isEmpty ? nil : pattern.exact }
         member.classic = nil
+        member.viewer = viewer
         let before = members[member.id]?.assigned.set ?? PartitionSet()
         let after = settle(member, owned: isJoining ? PartitionSet() : owned, image, isNew ? "\(member.name) joined" : "\(member.name) changed its subscription")
         heard(of: after)
@@ -100,7 +101,7 @@ extension ConsumerGroup {
         let wantsOther = old == nil || old!.topics != member.topics || old!.pattern != member.pattern
         if old?.saysTheSame(as: member) != true { desk.records.append(member.metadataRecord(id)) }
         put(member)
-        if let pattern = member.pattern, patterns[pattern] == nil { desk.set(.patterns(group: id.exact), inMs: 1) }
+        if let pattern = member.pattern, patterns[pattern] == nil || lacksView(member) { desk.set(.patterns(group: id.exact), inMs: 1) }
         let haveTopicsChanged = lookAtTopics(in: image, again: wantsOther)
         if wantsOther {
             raiseEpoch(because: cause)

@@ -32,6 +32,9 @@ final class ConsumerGroup {
     private(set) var patterns: [ExactText: [ExactText]] = [:]
     /// Of which topics.
     private var patternTopics = TreeDictionary<ExactText, TopicID>()
+    /// With an authorizer: the part of `patterns` that each member may describe, and the ACLs that decided it.
+    private var visibleTopics: [PatternView: [ExactText]] = [:]
+    private var aclGeneration: UInt64 = 0
     /// How many members name a topic, or have a pattern.
     private var nameCounts: [ExactText: Int] = [:]
     private var patternCounts: [ExactText: Int] = [:]
@@ -151,8 +154,30 @@ final class ConsumerGroup {
     // MARK: - What they read
 
     func topics(of member: ConsumerMember) -> [ExactText] {
-        guard let pattern = member.pattern, let found = patterns[pattern], !found.isEmpty else { return member.topics }
+        guard let found = matches(of: member), !found.isEmpty else { return member.topics }
         return member.topics.isEmpty ? found : Set(member.topics).union(found).sorted()
+    }
+
+    private func matches(of member: ConsumerMember) -> [ExactText]? {
+        guard let pattern = member.pattern else { return nil }
+        guard desk.settings.consumer.authorizesPatterns else { return patterns[pattern] }
+        if let view = PatternView(of: member), let visible = visibleTopics[view] { return visible }
+        // Until its permissions are known, a member keeps its topics and gets no others.
+        let kept = Set((targets[member.id] ?? PartitionSet()).sorted.map { $0.0 })
+        return kept.isEmpty ? nil : patterns[pattern]?.filter { patternTopics[$0].map(kept.contains) ?? false }
+    }
+
+    /// Whether the member's permissions have still to be applied to its pattern.
+    func lacksView(_ member: ConsumerMember) -> Bool { PatternView(of: member).map { visibleTopics[$0] == nil } ?? false }
+
+    func views(of patterns: [ExactText]) -> [PatternView] {
+        var seen: Set<PatternView> = []
+        let wanted = Set(patterns)
+        return membersInOrder().compactMap { PatternView(of: $0) }.filter { wanted.contains($0.pattern) && seen.insert($0).inserted }
+    }
+
+    private var patternsLackingViews: Set<ExactText> {
+        desk.settings.consumer.authorizesPatterns ? Set(members.values.filter(lacksView).compactMap(\.pattern)) : []
     }
 
     func reads(_ topic: String) -> Bool { nameCounts[topic] != nil || patternCounts.keys.contains { patterns[$0]?.contains(topic.exact) == true } }
@@ -160,22 +185,30 @@ final class ConsumerGroup {
     var hasPatterns: Bool { !patternCounts.isEmpty }
 
     /// Whose topics were never looked up.
-    var hasNewPatterns: Bool { patternCounts.keys.contains { patterns[$0] == nil } }
+    var hasNewPatterns: Bool { patternCounts.keys.contains { patterns[$0] == nil } || !patternsLackingViews.isEmpty }
 
     /// Patterns whose topics are not known, or may be others by now. Each is to be held against each topic, which may take long.
     func patternsToLookUp(in image: ClusterImage) -> [ExactText] {
-        patternCounts.keys.filter { patterns[$0] == nil || patternTopics != image.topicIDs }.sorted()
+        let haveACLsChanged = !visibleTopics.isEmpty && aclGeneration != image.acls.generation
+        let lackingViews = patternsLackingViews
+        return patternCounts.keys.filter {
+            patterns[$0] == nil || haveACLsChanged || lackingViews.contains($0) || patternTopics != image.topicIDs
+        }.sorted()
     }
 
     /// - Returns: whether that is not what it was.
-    func found(_ topics: [ExactText: [ExactText]], in image: ClusterImage) -> Bool {
-        patternTopics = image.topicIDs
+    func found(_ topics: [ExactText: [ExactText]], visible: [PatternView: [ExactText]], in image: ClusterImage) -> Bool {
+        (patternTopics, aclGeneration) = (image.topicIDs, image.acls.generation)
         // Who came with it waits for the first assignment that knows what it means.
         if hasNewPatterns { assignedAt = nil }
         let before = patterns
         for (pattern, names) in topics { patterns[pattern] = names }
         for pattern in patterns.keys where patternCounts[pattern] == nil { patterns[pattern] = nil }
-        return patterns.contains { before[$0.key] ?? [] != $0.value }
+        // A view without an earlier result replaces the topics that its members have kept, even if it is empty.
+        let haveViewsChanged = visible.contains { visibleTopics[$0.key] != $0.value }
+        let used = Set(members.values.compactMap { PatternView(of: $0) })
+        visibleTopics = visibleTopics.filter { topics[$0.key.pattern] == nil }.merging(visible) { $1 }.filter { used.contains($0.key) }
+        return haveViewsChanged || patterns.contains { before[$0.key] ?? [] != $0.value }
     }
 
     /// - Returns: whether topics that members read have come, gone or grown since the last look.
@@ -204,7 +237,8 @@ final class ConsumerGroup {
         // Most say the same as the one before.
         var last: (names: [ExactText], pattern: ExactText?, topics: [TopicID])?
         let wishes = members.values.map { member in
-            if last == nil || last!.names != member.topics || last!.pattern != member.pattern {
+            let hasOwnView = member.pattern != nil && desk.settings.consumer.authorizesPatterns
+            if last == nil || hasOwnView || last!.names != member.topics || last!.pattern != member.pattern {
                 let topics = topics(of: member).compactMap { image.topic(named: $0.text) }
                 for topic in topics { counts[topic.id] = topic.partitionCount }
                 last = (member.topics, member.pattern, topics.map(\.id))

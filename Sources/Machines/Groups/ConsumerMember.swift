@@ -34,6 +34,8 @@ struct ConsumerMember: Equatable, Sendable {
     var rebalanceTimeoutMs: Int32 = -1
     var assignor: String?
     var classic: Classic?
+    /// Set by its heartbeats, if there is an authorizer.
+    var viewer: TopicViewer?
 
     // Where it is.
     /// -2: a static member that left for a while.

@@ -32,6 +32,8 @@ package struct ConsumerGroupSettings: Sendable, Equatable {
     /// The first is for members that do not say.
     package var assignors = ["uniform", "range"]
     package var migration = Migration.bidirectional
+    /// There is an authorizer, so a pattern matches only the topics that its member may describe.
+    package var authorizesPatterns: Bool = false
 
     package init() {}
 }

@@ -5,7 +5,7 @@ import Vocabulary
 
 /// Groups that the broker assigns (KIP-848), and classic ones that become such.
 extension GroupShard {
-    package func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ caller: Caller) -> ConsumerGroupHeartbeatResponse {
+    package func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ caller: Caller, viewer: TopicViewer? = nil) -> ConsumerGroupHeartbeatResponse {
         do throws(GroupRefusal) {
             var request = request
             if let shared = consumerGroup(equivalentTo: request.groupId) {
@@ -28,7 +28,7 @@ extension GroupShard {
             // Older clients let the broker choose.
             if request.memberId.isEmpty { request.memberId = "\(desk.newMemberID(""))".replacing("-", with: "", maxReplacements: 1) }
             let group = request.memberEpoch == 0 ? try joined(request) : try existing(request.groupId)
-            return try group.heartbeat(request, caller, image)
+            return try group.heartbeat(request, caller, viewer, image)
         } catch {
             var answer = ConsumerGroupHeartbeatResponse()
             (answer.errorCode, answer.errorMessage) = (error.code.rawValue, error.message)
@@ -150,7 +150,7 @@ extension GroupShard {
         let wanted = group.patternsToLookUp(in: image)
         if wanted.isEmpty { return desk.set(.patterns(group: id.exact), inMs: 1000) }
         lookingUp.insert(id.exact)
-        lookUps.append(PatternLookUp(group: id, patterns: wanted, image: image))
+        lookUps.append(PatternLookUp(group: id, patterns: wanted, views: group.views(of: wanted), image: image))
     }
 
     /// To be run elsewhere, and given to `found`.
@@ -162,7 +162,7 @@ extension GroupShard {
     package func found(_ lookUp: PatternLookUp) {
         lookingUp.remove(lookUp.group.exact)
         guard let group = consumerGroups[lookUp.group] else { return }
-        if group.found(lookUp.found, in: lookUp.image) {
+        if group.found(lookUp.found, visible: lookUp.visible, in: lookUp.image) {
             // Once for both.
             _ = group.lookAtTopics(in: image, again: true)
             group.raiseEpoch(because: "the topics matching a subscription pattern changed")

@@ -94,12 +94,12 @@ package final class GroupShard: CoordinatorMachine {
     /// Looks up what their members' patterns mean, so that nothing has changed for them.
     package func prepare() -> Bool {
         let open = preparing ?? consumerGroups.keys.filter { consumerGroups[$0]!.hasPatterns }.sorted().map {
-            PatternLookUp(group: $0.text, patterns: consumerGroups[$0]!.patternsToLookUp(in: image), image: image)
+            PatternLookUp(group: $0.text, patterns: consumerGroups[$0]!.patternsToLookUp(in: image), views: [], image: image)
         }
         preparing = open
         guard var lookUp = open.last else { return false }
         preparing!.removeLast()
-        if lookUp.step() { preparing!.append(lookUp) } else { _ = consumerGroups[lookUp.group]!.found(lookUp.found, in: image) }
+        if lookUp.step() { preparing!.append(lookUp) } else { _ = consumerGroups[lookUp.group]!.found(lookUp.found, visible: [:], in: image) }
         return true
     }
 

@@ -10,16 +10,20 @@ package struct PatternLookUp: Sendable {
     private var open: [ExactText]
     private var names: [ExactText]?
     private(set) var found: [ExactText: [ExactText]] = [:]
+    private var openViews: [PatternView]
+    /// The part of `found` that each member may describe.
+    private(set) var visible: [PatternView: [ExactText]] = [:]
+    private var lastVisible: [ExactText] = []
 
     private static let namesAtOnce = 50
 
-    init(group: String, patterns: [ExactText], image: ClusterImage) {
-        (self.group, open, self.image) = (group, patterns, image)
+    init(group: String, patterns: [ExactText], views: [PatternView], image: ClusterImage) {
+        (self.group, open, openViews, self.image) = (group, patterns, views, image)
     }
 
     /// - Returns: whether there is more to do.
     package mutating func step() -> Bool {
-        guard let text = open.last else { return false }
+        guard let text = open.last else { return filterForNextView() }
         // Internal topics are asked for by name only.
         if names == nil { names = image.topicIDs.keys.filter { !TopicName.isInternal($0.text) } }
         if let pattern = try? NamePattern(text.text) {
@@ -33,6 +37,16 @@ package struct PatternLookUp: Sendable {
             open.removeLast()
             names = nil
         }
-        return !open.isEmpty
+        return !open.isEmpty || !openViews.isEmpty
+    }
+
+    private mutating func filterForNextView() -> Bool {
+        guard let view = openViews.popLast() else { return false }
+        let acls = image.acls
+        let names = (found[view.pattern] ?? []).filter { view.viewer.mayDescribe($0, acls) }
+        // Most members see the same topics, and then share one array.
+        if names != lastVisible { lastVisible = names }
+        visible[view] = lastVisible
+        return !openViews.isEmpty
     }
 }

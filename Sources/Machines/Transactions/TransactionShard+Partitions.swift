@@ -31,7 +31,7 @@ package struct Addition: Sendable {
     }
 
     /// One answer in the form that brokers get, for each partition of a topic what `code` says.
-    func answer(_ code: (String) -> (Int32) -> ErrorCode) -> AddPartitionsToTxnResponse {
+    package func answer(_ code: (String) -> (Int32) -> ErrorCode) -> AddPartitionsToTxnResponse {
         var result = AddPartitionsToTxnResponse.AddPartitionsToTxnResult()
         result.transactionalId = id
         result.topicResults = topics.map { topic in

@@ -39,3 +39,11 @@ package final class AddRaftVoterHandler: AnyBrokerHandler {
         quorum.ask(.addVoter(Voter(key: key, host: listener.host, port: listener.port)), completion: respond)
     }
 }
+
+extension AddRaftVoterHandler: AuditedHandler {
+    package static func changes(
+        _ request: AddRaftVoterRequest, _ response: AddRaftVoterResponse, version: Int16
+    ) -> [AdminChange] {
+        [AdminChange(Access(.alter, .cluster), "add voter \(request.voterId)", error: response.errorCode)]
+    }
+}

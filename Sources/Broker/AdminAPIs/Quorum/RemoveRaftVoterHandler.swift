@@ -37,3 +37,11 @@ package final class RemoveRaftVoterHandler: AnyBrokerHandler {
             completion: respond)
     }
 }
+
+extension RemoveRaftVoterHandler: AuditedHandler {
+    package static func changes(
+        _ request: RemoveRaftVoterRequest, _ response: RemoveRaftVoterResponse, version: Int16
+    ) -> [AdminChange] {
+        [AdminChange(Access(.alter, .cluster), "remove voter \(request.voterId)", error: response.errorCode)]
+    }
+}

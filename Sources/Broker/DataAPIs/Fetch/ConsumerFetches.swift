@@ -39,8 +39,8 @@ struct ConsumerFetches {
                 set.enqueue(slot)
                 continue
             }
-            if entry.partition == nil, read.error != .notLeaderOrFollower {
-                // It may be created soon, so the request keeps waiting for the other partitions.
+            if entry.partition == nil && read.error != .notLeaderOrFollower || entry.decision == .denied {
+                // It may be created or permitted soon, so the request keeps waiting for the other partitions.
                 unknownCount += 1
                 set.enqueue(slot)
                 found.parts.append(FetchFound.Part(slot: slot, read: read))

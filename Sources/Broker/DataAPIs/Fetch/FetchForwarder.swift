@@ -35,7 +35,8 @@ struct ForwardedFetch {
     /// The leaders' results that belong in the response.
     func parts(of wait: FetchWait) -> [FetchFound.Part] {
         results.compactMap { part, slot in
-            guard slot.isValid(in: wait.set) else { return nil }
+            // The permission may have been revoked while the leader was asked.
+            guard slot.isValid(in: wait.set), wait.set[slot.slot].decision != .denied else { return nil }
             let hasContent = !part.records.isEmpty || part.read.error != .none || part.read.diverging != nil
             return hasContent || !wait.isIncremental || wait.set[slot.slot].isNews(part.read) ? part : nil
         }

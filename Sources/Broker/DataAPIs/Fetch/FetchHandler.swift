@@ -1,4 +1,4 @@
-package import Loops
+import Loops
 package import Messages
 package import Partitions
 package import Replication
@@ -8,6 +8,8 @@ package import Wire
 
 /// Fetch (1), for consumers and followers. A long poll reads only the partitions that have changed.
 package final class FetchHandler: InPlaceHandler, PartitionObserver {
+    package typealias Request = FetchRequest
+
     package static var versions: ClosedRange<Int16> { ApiKey.fetch.validVersions }
 
     /// More than any cluster should have.
@@ -18,6 +20,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     private let writer: PartitionWriter
     private let watches: FetchWatches
     private let sessions: FetchSessions
+    private let authorizer: FetchAuthorizer?
     private let reader: PartitionReader
     private let consumers: ConsumerFetches
     private let followers: FollowerFetches
@@ -32,7 +35,8 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         self.writer = writer
         watches = FetchWatches(loop: loop)
         sessions = FetchSessions(loop: loop, watches: watches)
-        reader = PartitionReader(loop: loop, watches: watches)
+        authorizer = FetchAuthorizer(loop: loop)
+        reader = PartitionReader(loop: loop, watches: watches, authorizer: authorizer)
         consumers = ConsumerFetches(loop: loop, reader: reader)
         followers = FollowerFetches(loop: loop, reader: reader, writer: writer)
         forwarder = FetchForwarder(loop: loop, peers: peers)
@@ -42,14 +46,6 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
 
     var consumerWatchCount: Int { watches.consumerCount }
 
-    @_optimize(none)
-    package static func accesses(of request: FetchRequest, version: Int16) -> [Access] {
-        if request.replicaId >= 0 || request.replicaState.replicaId >= 0 {
-            return [Access(.clusterAction, .cluster)]
-        }
-        return request.topics.map { Access(.read, topic: $0.topic, id: $0.topicId) }
-    }
-
     package func handle(_ request: InPlaceRequest) throws(WireError) {
         var at = 0
         let fetch = try FetchRequestFrame(request.body.bytes, &at, version: request.context.version)
@@ -58,12 +54,15 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
                 request.connection, "Closed a connection whose Fetch request has too many partitions.",
                 [("partitions", "\(fetch.partitions.count)")])
         }
-        if let error = request.denial { return deny(request, fetch, error) }
+        if fetch.replicaID != -1, authorizer?.mayActAsReplica(request.context) == false {
+            return deny(request, fetch, .topicAuthorizationFailed)
+        }
         let follower = fetch.replicaID >= 0 ? BrokerID(fetch.replicaID) : nil
         let session: FetchSession?
         do throws(ErrorCode) {
             session = try sessions.session(
-                for: fetch, usesIDs: request.context.version >= 13, follower: follower)
+                for: fetch, of: request.context.origin.principal, usesIDs: request.context.version >= 13,
+                follower: follower)
         } catch {
             return responder.fail(request, error)
         }
@@ -110,6 +109,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     /// Reads what has changed, and then responds or keeps waiting.
     func resume(_ wait: FetchWait) {
         if wait.isComplete || wait.isLookingUp { return }
+        authorizer?.refresh(wait)
         let found = wait.set.follower.map { followers.collect(for: $0, wait) } ?? consumers.collect(wait)
         if !found.remote.isEmpty { forwarder.forward(found, of: wait) { [unowned self] in resume(wait) } }
         if !found.lookUps.isEmpty { return lookUp(found, for: wait) }

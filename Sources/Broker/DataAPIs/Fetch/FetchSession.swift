@@ -1,3 +1,4 @@
+import Loops
 import Vocabulary
 
 /// What a consumer fetches, remembered between its requests, so that each names only what changed (KIP-227).
@@ -6,6 +7,8 @@ import Vocabulary
 /// by itself.
 final class FetchSession {
     let id: Int32
+    /// No other principal may use or close the session.
+    let owner: Principal
     /// Topics go by their ids, in all of the session's requests.
     let usesIDs: Bool
     let set: FetchSet
@@ -15,8 +18,9 @@ final class FetchSession {
     /// As the cache has counted it.
     fileprivate(set) var countedPartitions = 0
 
-    init(id: Int32, usesIDs: Bool, follower: BrokerID?, now: Instant) {
+    init(id: Int32, owner: Principal, usesIDs: Bool, follower: BrokerID?, now: Instant) {
         self.id = id
+        self.owner = owner
         set = FetchSet(follower: follower)
         self.usesIDs = usesIDs
         lastUsed = now
@@ -70,12 +74,12 @@ struct FetchSessionCache {
 
     /// - Returns: nil when all slots are in use; the client is then answered in full each time.
     mutating func create(
-        usesIDs: Bool, follower: BrokerID?, now: Instant, using random: inout SeededGenerator
+        owner: Principal, usesIDs: Bool, follower: BrokerID?, now: Instant, using random: inout SeededGenerator
     ) -> FetchSession? {
         guard sessions.count < slots + (follower == nil ? 0 : Self.followerSlots) else { return nil }
         var id: Int32
         repeat { id = Int32.random(in: 1...Int32.max, using: &random) } while sessions[id] != nil
-        let session = FetchSession(id: id, usesIDs: usesIDs, follower: follower, now: now)
+        let session = FetchSession(id: id, owner: owner, usesIDs: usesIDs, follower: follower, now: now)
         sessions[id] = session
         return session
     }

@@ -16,15 +16,20 @@ final class FetchSessions {
     }
 
     /// - Returns: the request's session with its changes applied, or nil if it has none.
-    func session(for request: FetchRequestFrame, usesIDs: Bool, follower: BrokerID?) throws(ErrorCode)
+    func session(for request: FetchRequestFrame, of owner: Principal, usesIDs: Bool, follower: BrokerID?)
+        throws(ErrorCode)
         -> FetchSession?
     {
         guard request.sessionEpoch > 0 else {
-            if request.sessionID != 0 { close(request.sessionID) }
+            if request.sessionID != 0, cache.session(request.sessionID)?.owner == owner {
+                close(request.sessionID)
+            }
             guard request.sessionEpoch == 0, !request.partitions.isEmpty else { return nil }
-            return create(for: request, usesIDs: usesIDs, follower: follower)
+            return create(for: request, of: owner, usesIDs: usesIDs, follower: follower)
         }
-        guard let session = cache.session(request.sessionID), session.set.follower == follower else {
+        guard let session = cache.session(request.sessionID), session.owner == owner,
+            session.set.follower == follower
+        else {
             throw .fetchSessionIdNotFound
         }
         guard request.sessionEpoch == session.nextEpoch else { throw .invalidFetchSessionEpoch }
@@ -49,10 +54,14 @@ final class FetchSessions {
         return nil
     }
 
-    private func create(for request: FetchRequestFrame, usesIDs: Bool, follower: BrokerID?) -> FetchSession? {
+    private func create(
+        for request: FetchRequestFrame, of owner: Principal, usesIDs: Bool, follower: BrokerID?
+    ) -> FetchSession? {
         if let evicted = cache.evict(now: loop.now) { watches.removeAll(of: evicted.set) }
         let now = loop.now
-        guard let session = cache.create(usesIDs: usesIDs, follower: follower, now: now, using: &loop.random)
+        guard
+            let session = cache.create(
+                owner: owner, usesIDs: usesIDs, follower: follower, now: now, using: &loop.random)
         else { return nil }
         for partition in request.partitions { _ = session.set.set(partition) }
         return cache.hasRoom(for: session) ? session : nil

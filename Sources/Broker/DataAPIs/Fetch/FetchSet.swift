@@ -31,6 +31,7 @@ final class FetchSet {
         var isSuspect = false
         /// A follower has its answer, and names it when it has taken that.
         var isResting = false
+        var decision: FetchAuthorizer.Decision = .pending
 
         /// Whether the client was told otherwise before, records apart.
         func isNews(_ read: Partition.Read) -> Bool {
@@ -52,6 +53,7 @@ final class FetchSet {
     private(set) var queue: [Int] = []
     /// The fetch that waits for these partitions.
     var wait: FetchWait?
+    var authorized: FetchAuthorizer.Basis?
     /// The broker that copies them; nil: a consumer reads them.
     let follower: BrokerID?
     /// When the follower had its last answer.

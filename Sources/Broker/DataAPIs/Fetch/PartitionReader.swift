@@ -10,13 +10,16 @@ import Vocabulary
 final class PartitionReader {
     private let loop: LoopEnvironment
     private let watches: FetchWatches
+    private let authorizer: FetchAuthorizer?
 
-    init(loop: LoopEnvironment, watches: FetchWatches) {
+    init(loop: LoopEnvironment, watches: FetchWatches, authorizer: FetchAuthorizer?) {
+        self.authorizer = authorizer
         self.loop = loop
         self.watches = watches
     }
 
     func read(_ slot: Int, of wait: FetchWait, maxBytes: Int, minOneBatch: Bool) -> Partition.Read {
+        if let error = authorizer?.denial(of: slot, in: wait) { return Partition.Read(error: error) }
         let entry = wait.set[slot]
         var found = entry.partition.map { read($0, entry, slot, wait, maxBytes, minOneBatch) }
         if found?.error != ErrorCode.none {

@@ -22,16 +22,21 @@ package final class ListOffsetsHandler: APIHandler {
         fsyncWaits = FsyncWaits(loop: loop, writer: writer)
     }
 
+    /// `route` checks each topic.
     @_optimize(none)
-    package static func accesses(of request: ListOffsetsRequest, version: Int16) -> [Access] {
-        request.topics.map { Access(.describe, topic: $0.name) }
-    }
+    package static func accesses(of request: ListOffsetsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: ListOffsetsRequest, with router: Router) -> Route<ListOffsetsRequest>
     {
         let forwarding = Forwarding.toLeader(waitMs: max(request.timeoutMs, PendingFsync.waitMaxMs))
         return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, forwarding) {
-            topic, partition in
+            topic in
+            // A replica's own log end offset shows records that are not committed.
+            if request.replicaId == debugReplicaID, router.denial(of: .clusterAction) != nil {
+                return .denied(ErrorCode.topicAuthorizationFailed.rawValue)
+            }
+            return router.denial(of: Access(.describe, topic: topic.name))
+        } destination: { topic, partition in
             let index = partition.partitionIndex
             if request.replicaId == debugReplicaID,
                 router.topology.topic(named: topic.name)?.partition(index) != nil

@@ -12,10 +12,9 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
+    /// `route` checks each topic.
     @_optimize(none)
-    package static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] {
-        request.topics.map { Access(.describe, topic: $0.topic) }
-    }
+    package static func accesses(of request: OffsetForLeaderEpochRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func route(_ request: OffsetForLeaderEpochRequest, with router: Router) -> Route<
@@ -23,6 +22,8 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
     > {
         Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toLeader(waitMs: 0))
         {
+            router.denial(of: Access(.describe, topic: $0.topic), unless: .clusterAction)
+        } destination: {
             router.leader(ofTopic: $0.topic, partition: $1.partition)
         }
     }

@@ -1,5 +1,5 @@
 import CommitLog
-package import Loops
+import Loops
 package import Messages
 import Metadata
 import Partitions
@@ -12,6 +12,8 @@ package import Wire
 /// Produce (0). Validates the batches in the receive buffer and stages them. `flush` appends everything that
 /// one read from a connection has staged.
 package final class ProduceHandler: InPlaceHandler {
+    package typealias Request = ProduceRequest
+
     /// Where a request's batches are validated.
     private enum Validation {
         case inline
@@ -43,6 +45,8 @@ package final class ProduceHandler: InPlaceHandler {
     private let appender: ProduceAppender
     private let forwarder: ProduceForwarder
     private let disks: DiskAdmission
+    /// Nil without an authorizer.
+    private let grants: GrantCache?
     private let codecs: CodecScratch = CodecScratch()
     private var staging: ProduceStaging = ProduceStaging()
     private var inflationLeft: Int = ProduceHandler.burstInflationMax
@@ -58,12 +62,7 @@ package final class ProduceHandler: InPlaceHandler {
         appender = ProduceAppender(loop: loop, writer: writer, verifier: verifier, responder: responder)
         forwarder = ProduceForwarder(loop: loop, peers: peers, responder: responder)
         disks = DiskAdmission(loop: loop)
-    }
-
-    @_optimize(none)
-    package static func accesses(of request: ProduceRequest, version: Int16) -> [Access] {
-        (request.transactionalId.map { [Access(.write, transactionalID: $0)] } ?? [])
-            + request.topicData.map { Access(.write, topic: $0.name, id: $0.topicId) }
+        grants = loop.hasAuthorizer ? GrantCache(loop: loop) : nil
     }
 
     package func handle(_ request: InPlaceRequest) throws(WireError) {
@@ -87,8 +86,7 @@ package final class ProduceHandler: InPlaceHandler {
         staging.begin(pending)
         do throws(WireError) {
             try stageTopics(
-                Scope(body: request.body, pending: pending, validation: validation, routes: routes), &at,
-                request.denial)
+                Scope(body: request.body, pending: pending, validation: validation, routes: routes), &at)
         } catch {
             staging.withdrawLast()
             throw error
@@ -108,7 +106,7 @@ package final class ProduceHandler: InPlaceHandler {
         var at = 0
         let draft = try readHead(of: request, &at)
         try stageTopics(
-            Scope(body: request.body, pending: draft, validation: .deferred(work), routes: routes), &at, nil)
+            Scope(body: request.body, pending: draft, validation: .deferred(work), routes: routes), &at)
         let connection = request.connection
         connection.beginAlone()
         loop.work.run(work, for: connection) { [unowned self] in
@@ -141,11 +139,9 @@ package final class ProduceHandler: InPlaceHandler {
         return pending
     }
 
-    private func stageTopics(_ scope: Scope, _ at: inout Int, _ denial: ErrorCode?) throws(WireError) {
+    private func stageTopics(_ scope: Scope, _ at: inout Int) throws(WireError) {
         let (body, pending, version) = (scope.body, scope.pending, scope.pending.version)
         let flexible = version >= 9
-        // Versions 0 to 2 carry the message formats that Kafka 4 removed.
-        let rejection = version < 3 ? .unsupportedVersion : denial
         for _
             in 0..<(try readArrayCount(body.bytes, &at, flexible: flexible, elementSizeMin: 3, "topicData")
             ?? 0)
@@ -155,6 +151,8 @@ package final class ProduceHandler: InPlaceHandler {
                 try readArrayCount(body.bytes, &at, flexible: flexible, elementSizeMin: 5, "partitionData")
                 ?? 0
             pending.topics.append(PendingProduce.TopicResult(name: name, id: id, end: 0))
+            // Versions 0 to 2 carry the message formats that Kafka 4 removed.
+            let rejection = version < 3 ? .unsupportedVersion : denial(ofTopic: name, id: id, pending)
             for _ in 0..<count {
                 let (start, result) = (at, pending.results.count)
                 let index = try readInt32(body.bytes, &at, "index")
@@ -167,7 +165,8 @@ package final class ProduceHandler: InPlaceHandler {
                 pending.results.append(
                     PendingProduce.PartitionResult(
                         index: index, topic: pending.topics.count - 1, sequence: sequence))
-                if let rejection {
+                // Not through `responder.reject`, which would let the sender hold up another's producer id.
+                if let rejection = denial(ofTransactionIn: records, scope) ?? rejection {
                     pending.setError(result, rejection)
                 } else if !(-1...1).contains(pending.acks) {
                     pending.setError(
@@ -207,6 +206,25 @@ package final class ProduceHandler: InPlaceHandler {
         let name = try readString(body.bytes, &at, flexible: flexible, "name")
         client.lastProduced = loop.topology.topic(named: name)
         return (name, client.lastProduced?.id ?? .zero, client.lastProduced)
+    }
+
+    // MARK: - Authorization
+
+    /// - Parameter name: empty for a topic id that has no logs here yet.
+    private func denial(ofTopic name: String, id: TopicID, _ pending: PendingProduce) -> ErrorCode? {
+        guard let grants else { return nil }
+        let access = Access(.write, topic: name, id: pending.version >= 13 && name.isEmpty ? id : .zero)
+        let error = grants.denial(of: access, topic: id, for: pending.context)
+        // The caller rejects an unknown id in a way that keeps the producer's batches in order.
+        return error == .unknownTopicId ? nil : error
+    }
+
+    /// As in Kafka, the transactional id matters only for transactional batches.
+    private func denial(ofTransactionIn records: Range<Int>?, _ scope: Scope) -> ErrorCode? {
+        guard let grants, let id = scope.pending.transactionalID, let records,
+            let header = try? BatchHeader(scope.body.bytes.extracting(records), at: 0), header.isTransactional
+        else { return nil }
+        return grants.denial(of: Access(.write, transactionalID: id), for: scope.pending.context)
     }
 
     // MARK: - Staging

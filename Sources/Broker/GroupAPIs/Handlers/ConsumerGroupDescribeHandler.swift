@@ -11,10 +11,9 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
+    /// `route` checks each group.
     @_optimize(none)
-    package static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] {
-        request.groupIds.map { Access(.describe, group: $0) }
-    }
+    package static func accesses(of request: ConsumerGroupDescribeRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
@@ -24,7 +23,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
         request.groupIds = request.groupIds.uniqued { $0 }
         let version = router.version
         return Route(request, items: \.groupIds, results: \.groups, .toCoordinator) {
-            router.coordinator(.group, of: $0)
+            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
         }
         .afterMerge { response in
             var budget = DescriptionBudget()
@@ -49,6 +48,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
     package func handle(
         _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
     ) {
+        let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var budget = DescriptionBudget()
         var response = ConsumerGroupDescribeResponse()
@@ -60,8 +60,13 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
             case .success(let shard):
                 dependencies.append(shard.state(of: group))
                 var described = shard.machine.describeConsumers(group)
-                if request.includeAuthorizedOperations {
-                    described.authorizedOperations = AuthorizedOperations.group
+                if let error = Self.denial(ofTopicsIn: described, permissions) {
+                    var result = Self.failure(of: group, error)
+                    result.errorMessage = "The group consumes topics that this principal may not describe."
+                    return result
+                }
+                if request.includeAuthorizedOperations, described.errorCode == 0 {
+                    described.authorizedOperations = permissions.operations(on: .group(group.exact))
                 }
                 if request.includeRebalances {
                     described.rebalances = shard.machine.rebalances(of: group).map { rebalance in
@@ -76,6 +81,20 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
             }
         }
         groups.runtime.respond(reply, response, after: dependencies)
+    }
+
+    /// The names of subscriptions count too, although Kafka checks only the assignments.
+    @_optimize(none)
+    private static func denial(
+        ofTopicsIn group: ConsumerGroupDescribeResponse.DescribedGroup, _ permissions: Permissions
+    ) -> ErrorCode? {
+        if permissions.isUnrestricted { return nil }
+        var names: Set<ExactText> = []
+        for member in group.members {
+            let assigned = member.assignment.topicPartitions + member.targetAssignment.topicPartitions
+            names.formUnion((assigned.map(\.topicName) + member.subscribedTopicNames).map(\.exact))
+        }
+        return permissions.denial(ofAny: names.sorted().map { Access(.describe, .topic($0)) })
     }
 
     private static func failure(of group: String, _ error: ErrorCode)

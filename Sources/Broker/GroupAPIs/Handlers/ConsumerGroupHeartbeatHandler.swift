@@ -15,6 +15,7 @@ package final class ConsumerGroupHeartbeatHandler: APIHandler {
     @_optimize(none)
     package static func accesses(of request: ConsumerGroupHeartbeatRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
+            + (request.subscribedTopicNames ?? []).map { Access(.describe, topic: $0) }
     }
 
     package static func route(_ request: ConsumerGroupHeartbeatRequest, with router: Router) -> Route<
@@ -42,6 +43,9 @@ package final class ConsumerGroupHeartbeatHandler: APIHandler {
     ) {
         if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }
-        groups.update(request.groupId, request, reply) { $0.heartbeat(request, Caller(id: 0, reply.context)) }
+        let viewer = groups.topicViewer(for: reply.context)
+        groups.update(request.groupId, request, reply) {
+            $0.heartbeat(request, Caller(id: 0, reply.context), viewer: viewer)
+        }
     }
 }

@@ -11,10 +11,9 @@ package final class DeleteGroupsHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
+    /// `route` checks each group.
     @_optimize(none)
-    package static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] {
-        request.groupsNames.map { Access(.delete, group: $0) }
-    }
+    package static func accesses(of request: DeleteGroupsRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func route(_ request: DeleteGroupsRequest, with router: Router) -> Route<
@@ -23,7 +22,7 @@ package final class DeleteGroupsHandler: APIHandler {
         var request = request
         request.groupsNames = request.groupsNames.uniqued { $0 }
         return Route(request, items: \.groupsNames, results: \.results, .toCoordinator) {
-            router.coordinator(.group, of: $0)
+            router.denial(of: Access(.delete, group: $0)) ?? router.coordinator(.group, of: $0)
         }
     }
 
@@ -60,5 +59,15 @@ package final class DeleteGroupsHandler: APIHandler {
         var result = DeleteGroupsResponse.DeletableGroupResult()
         (result.groupId, result.errorCode) = (group, error.rawValue)
         return result
+    }
+}
+
+extension DeleteGroupsHandler: AuditedHandler {
+    package static func changes(
+        _ request: DeleteGroupsRequest, _ response: DeleteGroupsResponse, version: Int16
+    ) -> [AdminChange] {
+        response.results.map {
+            AdminChange(Access(.delete, group: $0.groupId), "delete group", error: $0.errorCode)
+        }
     }
 }

@@ -11,10 +11,9 @@ package final class DescribeGroupsHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
+    /// `route` checks each group.
     @_optimize(none)
-    package static func accesses(of request: DescribeGroupsRequest, version: Int16) -> [Access] {
-        request.groups.map { Access(.describe, group: $0) }
-    }
+    package static func accesses(of request: DescribeGroupsRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func route(_ request: DescribeGroupsRequest, with router: Router) -> Route<
@@ -24,7 +23,7 @@ package final class DescribeGroupsHandler: APIHandler {
         request.groups = request.groups.uniqued { $0 }
         let version = router.version
         return Route(request, items: \.groups, results: \.groups, .toCoordinator) {
-            router.coordinator(.group, of: $0)
+            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
         }
         .afterMerge { response in
             var budget = DescriptionBudget()
@@ -47,6 +46,7 @@ package final class DescribeGroupsHandler: APIHandler {
 
     @_optimize(none)
     package func handle(_ request: DescribeGroupsRequest, _ reply: Reply<DescribeGroupsResponse>) {
+        let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var budget = DescriptionBudget()
         var response = DescribeGroupsResponse()
@@ -57,8 +57,8 @@ package final class DescribeGroupsHandler: APIHandler {
             case .success(let shard):
                 dependencies.append(shard.state(of: group))
                 var described = shard.machine.describe(group, version: reply.version)
-                if request.includeAuthorizedOperations {
-                    described.authorizedOperations = AuthorizedOperations.group
+                if request.includeAuthorizedOperations, described.errorCode == 0 {
+                    described.authorizedOperations = permissions.operations(on: .group(group.exact))
                 }
                 if request.includeRebalances {
                     described.rebalances = shard.machine.rebalances(of: group).map { rebalance in

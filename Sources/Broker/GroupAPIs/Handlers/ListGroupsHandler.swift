@@ -11,10 +11,9 @@ package final class ListGroupsHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
+    /// `handle` filters the groups.
     @_optimize(none)
-    package static func accesses(of request: ListGroupsRequest, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    package static func accesses(of request: ListGroupsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: ListGroupsRequest, with router: Router) -> Route<ListGroupsRequest> {
         Route(parts: router.allCoordinators(.group).map { ($0, request) }, .toCoordinator) { merged, part in
@@ -47,6 +46,10 @@ package final class ListGroupsHandler: APIHandler {
                 (states.isEmpty || states.contains($0.groupState.lowercased()))
                     && (types.isEmpty || types.contains($0.groupType.lowercased()))
             }
+        }
+        let permissions = groups.permissions(for: reply.context)
+        if !permissions.allows(Access(.describe, .cluster)) {
+            response.groups.removeAll { !permissions.allows(Access(.describe, group: $0.groupId)) }
         }
         response.groups.sort(by: Self.isOrdered)
         groups.runtime.respond(reply, response, after: shards.map(\.wholeState))

@@ -10,16 +10,25 @@ package final class OffsetCommitHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
+    /// `route` checks each topic.
     @_optimize(none)
     package static func accesses(of request: OffsetCommitRequest, version: Int16) -> [Access] {
         [Access(.read, group: request.groupId)]
-            + request.topics.map { Access(.read, topic: $0.name, id: $0.topicId) }
     }
 
     package static func route(_ request: OffsetCommitRequest, with router: Router) -> Route<
         OffsetCommitRequest
     > {
-        Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
+        let coordinator = router.coordinator(.group, of: request.groupId)
+        guard router.hasAuthorizer, !request.topics.isEmpty else {
+            return Route(to: coordinator, .toCoordinator)
+        }
+        return Route(request, topics: \.topics, \.partitions, results: \.topics, \.partitions, .toCoordinator)
+        {
+            router.denial(of: Access(.read, topic: $0.name, id: $0.topicId))
+        } destination: { _, _ in
+            coordinator
+        }
     }
 
     @_optimize(none)

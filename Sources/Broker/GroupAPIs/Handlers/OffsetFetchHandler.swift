@@ -11,12 +11,10 @@ package final class OffsetFetchHandler: APIHandler {
 
     package init(groups: GroupCoordinator) { self.groups = groups }
 
+    /// From version 8, `route` checks each group. `handle` checks the topics.
     @_optimize(none)
     package static func accesses(of request: OffsetFetchRequest, version: Int16) -> [Access] {
-        groups(in: request, version: version).flatMap { group in
-            [Access(.describe, group: group.groupId)]
-                + (group.topics ?? []).map { Access(.describe, topic: $0.name, id: $0.topicId) }
-        }
+        version >= 8 ? [] : [Access(.describe, group: request.groupId)]
     }
 
     package static func route(_ request: OffsetFetchRequest, with router: Router) -> Route<OffsetFetchRequest>
@@ -25,7 +23,8 @@ package final class OffsetFetchHandler: APIHandler {
             return Route(to: router.coordinator(.group, of: request.groupId), .toCoordinator)
         }
         return Route(request.withUniqueGroups, items: \.groups, results: \.groups, .toCoordinator) {
-            router.coordinator(.group, of: $0.groupId)
+            router.denial(of: Access(.describe, group: $0.groupId))
+                ?? router.coordinator(.group, of: $0.groupId)
         }
     }
 
@@ -67,6 +66,7 @@ package final class OffsetFetchHandler: APIHandler {
             }
             break
         }
+        let permissions = groups.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var response = OffsetFetchResponse()
         response.groups = zip(asked, shards).map { group, shard in
@@ -74,8 +74,10 @@ package final class OffsetFetchHandler: APIHandler {
             case .failure(let error): return Self.failure(of: group.groupId, error)
             case .success(let shard):
                 dependencies.append(shard.state(of: group.groupId))
-                return shard.machine.fetchOffsets(
+                var result = shard.machine.fetchOffsets(
                     group, version: reply.version, requireStable: request.requireStable)
+                Self.withhold(from: &result, isListing: group.topics == nil, permissions)
+                return result
             }
         }
         if reply.version < 8, let result = response.groups.popLast() {
@@ -85,6 +87,27 @@ package final class OffsetFetchHandler: APIHandler {
             response.topics = result.topics.map(Self.singleGroupForm)
         }
         runtime.respond(reply, response, after: dependencies)
+    }
+
+    /// A topic that the sender may not describe is left out of a listing, and gets an error if it was named.
+    private static func withhold(
+        from group: inout OffsetFetchResponse.OffsetFetchResponseGroup, isListing: Bool,
+        _ permissions: Permissions
+    ) {
+        if permissions.isUnrestricted { return }
+        if isListing {
+            return group.topics.removeAll { !permissions.allows(Access(.describe, topic: $0.name)) }
+        }
+        for (index, topic) in group.topics.enumerated() {
+            guard let error = permissions.denial(of: Access(.describe, topic: topic.name, id: topic.topicId))
+            else { continue }
+            group.topics[index].partitions = topic.partitions.map { partition in
+                var result = OffsetFetchResponse.OffsetFetchResponsePartitions()
+                (result.partitionIndex, result.committedOffset) = (partition.partitionIndex, -1)
+                result.errorCode = error.rawValue
+                return result
+            }
+        }
     }
 
     /// The request's groups, in the form of version 8.

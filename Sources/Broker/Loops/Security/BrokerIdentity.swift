@@ -6,6 +6,8 @@ extension BrokerConfig {
     /// has if there is no authorizer.
     package func isBroker(_ origin: RequestOrigin, in image: ClusterImage) -> Bool {
         guard let authorizer else { return true }
-        return authorizer.allows(Access(.clusterAction, .cluster), for: origin)
+        // An image without brokers has no ACLs yet, and `allow.everyone.if.no.acl.found` must not decide.
+        if image.brokers.isEmpty { return authorizer.isSuperUser(origin.principal) }
+        return authorizer.allows(.clusterAction, for: origin, acls: image.acls)
     }
 }

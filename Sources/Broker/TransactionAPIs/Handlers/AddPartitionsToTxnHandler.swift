@@ -1,6 +1,7 @@
 import CoordinatorRuntime
 package import Loops
 package import Messages
+import Metadata
 package import Requests
 import Transactions
 package import Vocabulary
@@ -12,11 +13,10 @@ package final class AddPartitionsToTxnHandler: APIHandler {
 
     package init(transactions: TransactionCoordinator) { self.transactions = transactions }
 
+    /// `handle` checks a client's topics. A broker has checked them before it sends a later version.
     @_optimize(none)
     package static func accesses(of request: AddPartitionsToTxnRequest, version: Int16) -> [Access] {
-        if version >= 4 { return [Access(.clusterAction, .cluster)] }
-        return [Access(.write, transactionalID: request.v3AndBelowTransactionalId)]
-            + request.v3AndBelowTopics.map { Access(.write, topic: $0.name) }
+        [version >= 4 ? .clusterAction : Access(.write, transactionalID: request.v3AndBelowTransactionalId)]
     }
 
     package static func route(_ request: AddPartitionsToTxnRequest, with router: Router) -> Route<
@@ -37,6 +37,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
     ) -> AddPartitionsToTxnResponse {
         guard version >= 4 else { return singleForm(Addition(request).result(error)) }
         var response = AddPartitionsToTxnResponse()
+        if error == .clusterAuthorizationFailed { response.errorCode = error.rawValue }
         response.resultsByTransaction = request.transactions.map {
             Addition($0, version: version).result(error)
         }
@@ -45,6 +46,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
 
     package func handle(_ request: AddPartitionsToTxnRequest, _ reply: Reply<AddPartitionsToTxnResponse>) {
         guard reply.version >= 4 else {
+            if let denied = denial(of: request, reply.context) { return reply.send(denied) }
             return transactions.add(Addition(request), request, reply, response: Self.singleForm)
         }
         let runtime = transactions.runtime
@@ -76,6 +78,30 @@ package final class AddPartitionsToTxnHandler: APIHandler {
         }
         for shard in changed { runtime.flush(shard) }
         partEnded(in: runtime)
+    }
+
+    /// If one topic is denied, none is added. Clients may not add internal topics.
+    @_optimize(none)
+    private func denial(of request: AddPartitionsToTxnRequest, _ context: RequestContext)
+        -> AddPartitionsToTxnResponse?
+    {
+        let permissions = transactions.permissions(for: context)
+        if permissions.isUnrestricted { return nil }
+        var denied: Set<ExactText> = []
+        for topic in request.v3AndBelowTopics
+        where permissions.denial(of: Access(.write, topic: topic.name)) != nil
+            || TopicName.isInternal(topic.name)
+        {
+            denied.insert(topic.name.exact)
+        }
+        if denied.isEmpty { return nil }
+        let image = transactions.image
+        let response = Addition(request).answer { name in
+            if denied.contains(name.exact) { return { _ in .topicAuthorizationFailed } }
+            let range = 0..<(image.topic(named: name)?.partitionCount ?? 0)
+            return { range.contains($0) ? .operationNotAttempted : .unknownTopicOrPartition }
+        }
+        return Self.singleForm(response.resultsByTransaction[0])
     }
 
     private static func singleForm(_ result: AdditionResult) -> AddPartitionsToTxnResponse {

@@ -11,10 +11,9 @@ package final class DescribeTransactionsHandler: APIHandler {
 
     package init(transactions: TransactionCoordinator) { self.transactions = transactions }
 
+    /// `route` checks each transactional id, and `handle` filters the topics.
     @_optimize(none)
-    package static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] {
-        request.transactionalIds.map { Access(.describe, transactionalID: $0) }
-    }
+    package static func accesses(of request: DescribeTransactionsRequest, version: Int16) -> [Access] { [] }
 
     @_optimize(none)
     package static func route(_ request: DescribeTransactionsRequest, with router: Router) -> Route<
@@ -23,7 +22,8 @@ package final class DescribeTransactionsHandler: APIHandler {
         var request = request
         request.transactionalIds = request.transactionalIds.uniqued { $0 }
         return Route(request, items: \.transactionalIds, results: \.transactionStates, .toCoordinator) {
-            router.coordinator(.transaction, of: $0)
+            router.denial(of: Access(.describe, transactionalID: $0))
+                ?? router.coordinator(.transaction, of: $0)
         }
     }
 
@@ -39,6 +39,7 @@ package final class DescribeTransactionsHandler: APIHandler {
     @_optimize(none)
     package func handle(_ request: DescribeTransactionsRequest, _ reply: Reply<DescribeTransactionsResponse>)
     {
+        let permissions = transactions.permissions(for: reply.context)
         var dependencies: [ShardState] = []
         var response = DescribeTransactionsResponse()
         response.transactionStates = request.transactionalIds.uniqued { $0 }.map { id in
@@ -47,7 +48,9 @@ package final class DescribeTransactionsHandler: APIHandler {
             case .failure(let error): return .init(id, error)
             case .success(let shard):
                 dependencies.append(shard.state(of: id))
-                return shard.machine.describe(id)
+                var state = shard.machine.describe(id)
+                state.topics.removeAll { !permissions.allows(Access(.describe, topic: $0.topic)) }
+                return state
             }
         }
         transactions.runtime.respond(reply, response, after: dependencies)

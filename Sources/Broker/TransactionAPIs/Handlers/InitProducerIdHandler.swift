@@ -14,20 +14,23 @@ package final class InitProducerIdHandler: APIHandler {
         self.transactions = transactions
     }
 
+    /// `route` checks a producer without a transactional id.
     @_optimize(none)
     package static func accesses(of request: InitProducerIdRequest, version: Int16) -> [Access] {
-        [
-            request.transactionalId.map { Access(.write, transactionalID: $0) }
-                ?? Access(.idempotentWrite, .cluster)
-        ]
+        guard let id = request.transactionalId else { return [] }
+        return [Access(.write, transactionalID: id)]
+            + (request.enable2Pc ? [Access(.twoPhaseCommit, transactionalID: id)] : [])
     }
 
     package static func route(_ request: InitProducerIdRequest, with router: Router) -> Route<
         InitProducerIdRequest
     > {
-        Route(
-            to: request.transactionalId.map { router.coordinator(.transaction, of: $0) } ?? .here,
-            .toCoordinator)
+        if let id = request.transactionalId {
+            return Route(to: router.coordinator(.transaction, of: id), .toCoordinator)
+        }
+        // KIP-679.
+        let denied = router.denial(of: Access(.idempotentWrite, .cluster), unless: Access(.write, .anyTopic))
+        return Route(to: denied ?? .here)
     }
 
     @_optimize(none)

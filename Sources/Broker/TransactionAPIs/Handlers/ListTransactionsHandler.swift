@@ -2,6 +2,7 @@ import CoordinatorRuntime
 import HashTreeCollections
 package import Loops
 package import Messages
+import Metadata
 package import Requests
 import Transactions
 package import Vocabulary
@@ -16,10 +17,9 @@ package final class ListTransactionsHandler: APIHandler {
         self.transactions = transactions
     }
 
+    /// `handle` filters the transactional ids.
     @_optimize(none)
-    package static func accesses(of request: ListTransactionsRequest, version: Int16) -> [Access] {
-        [Access(.describe, .cluster)]
-    }
+    package static func accesses(of request: ListTransactionsRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: ListTransactionsRequest, with router: Router) -> Route<
         ListTransactionsRequest
@@ -61,7 +61,10 @@ package final class ListTransactionsHandler: APIHandler {
         guard let filter = try? TransactionFilter(request, now: loop.turn.now.timestamp) else {
             return reply.fail(.invalidRegularExpression)
         }
-        let listing = TransactionListing(shards.map(\.machine), filter)
+        let (allows, acls) = (loop.permissions(for: reply.context).detached, loop.acls)
+        let listing = TransactionListing(shards.map(\.machine), filter) { id in
+            allows?(Access(.describe, .transactionalID(id)), acls) ?? true
+        }
         loop.work.run(listing) { [unowned self] in
             transactions.runtime.respond(reply, listing.response, after: shards.map(\.wholeState))
         }
@@ -74,10 +77,15 @@ private final class TransactionListing: Work, @unchecked Sendable {
 
     private(set) var response: ListTransactionsResponse = ListTransactionsResponse()
     private let filter: TransactionFilter
+    private let isVisible: @Sendable (ExactText) -> Bool
     private var sources: [TreeDictionary<ExactText, Transaction>.Iterator]
 
-    init(_ machines: [TransactionShard], _ filter: TransactionFilter) {
+    init(
+        _ machines: [TransactionShard], _ filter: TransactionFilter,
+        isVisible: @escaping @Sendable (ExactText) -> Bool
+    ) {
         self.filter = filter
+        self.isVisible = isVisible
         sources = machines.map { $0.transactions.makeIterator() }
         response.unknownStateFilters = filter.unknownStates
     }
@@ -92,7 +100,7 @@ private final class TransactionListing: Work, @unchecked Sendable {
                 sources.removeLast()
                 continue
             }
-            guard filter.wants(id.text, transaction) else { continue }
+            guard filter.wants(id.text, transaction), isVisible(id) else { continue }
             var state = ListTransactionsResponse.TransactionState()
             (state.transactionalId, state.producerId) = (id.text, transaction.producerID)
             state.transactionState = transaction.state.name

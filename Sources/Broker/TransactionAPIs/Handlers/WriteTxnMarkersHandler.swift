@@ -26,14 +26,17 @@ package final class WriteTxnMarkersHandler: APIHandler {
         self.offsets = offsets
     }
 
+    /// `route` checks the two permissions of which one is needed.
     @_optimize(none)
-    package static func accesses(of request: WriteTxnMarkersRequest, version: Int16) -> [Access] {
-        [Access(.clusterAction, .cluster)]
-    }
+    package static func accesses(of request: WriteTxnMarkersRequest, version: Int16) -> [Access] { [] }
 
     package static func route(_ request: WriteTxnMarkersRequest, with router: Router) -> Route<
         WriteTxnMarkersRequest
     > {
+        // An administrator may abort a hanging transaction (KIP-1037).
+        if let denied = router.denial(of: .clusterAction, unless: Access(.alter, .cluster)) {
+            return Route(to: denied)
+        }
         let targets = MarkerTarget.all(in: request)
         let destinations: [Destination] = targets.enumerated().map { position, target in
             if position >= markersMax { return .here }
@@ -191,5 +194,30 @@ package final class WriteTxnMarkersHandler: APIHandler {
             return marker
         }
         return response
+    }
+}
+
+extension WriteTxnMarkersHandler: AuditedHandler {
+    package static func changes(
+        _ request: WriteTxnMarkersRequest, _ response: WriteTxnMarkersResponse, version: Int16
+    ) -> [AdminChange] {
+        zip(request.markers, response.markers).flatMap { marker, results in
+            let verb = marker.transactionResult ? "commit" : "abort"
+            return results.topics.flatMap { topic in
+                let name = String(topic.name.unicodeScalars.prefix(TopicName.lengthMax))
+                return topic.partitions.map {
+                    AdminChange(
+                        Access(.alter, .cluster),
+                        "\(verb) transaction of producer \(marker.producerId) in \(name)-\($0.partitionIndex)",
+                        error: $0.errorCode)
+                }
+            }
+        }
+    }
+
+    /// The markers of coordinators are not admin changes.
+    package static func isAudited(_ origin: RequestOrigin) -> Bool {
+        if case .forwarded = origin.proof { return true }
+        return origin.kind == .client
     }
 }
