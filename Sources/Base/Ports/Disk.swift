@@ -53,11 +53,14 @@ package protocol Disk: AnyObject, Sendable {
     func space() throws(DiskError) -> DiskSpace
     /// A number that survives rename, reboot and chown, and differs for a copy of the file. Nil: unknown, or no such file.
     func fileIdentity(_ path: String) -> UInt64?
+    /// Takes all permissions on a directory from users other than its owner and group, if the process may.
+    func restrictAccess(_ directory: String)
 }
 
 extension Disk {
     package var isSyncAllReliable: Bool { true }
     package func fileIdentity(_ path: String) -> UInt64? { nil }
+    package func restrictAccess(_ directory: String) {}
 }
 
 /// A file known to its `Disk`; never reused while the process lives.

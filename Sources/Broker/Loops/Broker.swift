@@ -23,6 +23,7 @@ package final class Broker: Sendable {
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
     package let quotas: QuotaBuckets
+    package let startupSecurity: StartupSecurity = StartupSecurity()
 
     package init(
         config: BrokerConfig, clusterID: String, disks: [BrokerDisk], topology: Topology,

@@ -141,7 +141,9 @@ extension Office {
         do throws(MetadataError) {
             let features = FeatureRange.served.map { ($0.name, $0.name == MetadataVersion.feature ? config.quorum.initialMetadataVersion : $0.max) }
             let decision = try state.metadata.decide(.formatCluster(clusterID: clusterID, features: features), at: turn.now.timestamp)
-            propose(facts: decision.records, with: znode)
+            let hasSecurity = config.quorum.initialMetadataVersion >= MetadataVersion.security.rawValue
+            let users = state.metadata.image.bootstrapRecords(for: hasSecurity ? bootstrapUsers : [])
+            propose(facts: decision.records + users, with: znode)
         } catch {
             invariantFailed("a new cluster cannot be formatted: \(error)")
         }

@@ -39,6 +39,9 @@ final class Office {
     private var nextSweep = Instant.distantFuture
     private var nextBalance = Instant.distantFuture
     private var nextInternalTopicCheck = Instant(nanoseconds: 0)
+    private var nextTokenSweep = Instant.distantFuture
+    /// From `format --add-scram`, for the first transaction of a new cluster.
+    var bootstrapUsers: [ScramUserCredential] = []
     /// What `/zookeeper/config` says, or will.
     var publishedVoters: VoterSet?
     var observers: [ServerLine] = []
@@ -93,6 +96,7 @@ final class Office {
         hasBegun = true
         nextSweep = turn.now.instant.adding(milliseconds: config.zookeeper.containerCheckMs)
         planBalance()
+        nextTokenSweep = turn.now.instant
         lastLook = turn.now.instant
         // Whoever lives gets a whole timeout to find the new leader.
         tracker = SessionTracker(state.coordination.sessions.values, at: turn.now.instant)
@@ -131,6 +135,7 @@ final class Office {
             commands.append((.electLeaders(nil, unclean: false), .nobody))
         }
         growInternalTopics()
+        removeExpiredTokens()
         if let session { publishController(session) }
         publishVoters()
     }
@@ -141,6 +146,19 @@ final class Office {
         let records = state.metadata.growInternalTopics()
         if records.isEmpty { return }
         turn.log(.info, "Bringing internal topics to their configured replication.", [("records", "\(records.count)")])
+        beginCommand()
+        propose(facts: records)
+    }
+
+    /// Sets no timer: heartbeats wake the loop often enough, and an expired token is refused even before it is removed.
+    private func removeExpiredTokens() {
+        guard nextTokenSweep <= turn.now.instant else { return }
+        let intervalMs = state.metadata.configs.number("delegation.token.expiry.check.interval.ms")
+        nextTokenSweep = turn.now.instant.adding(milliseconds: Int64(min(intervalMs, Int(Int32.max))))
+        let records = state.metadata.removeExpiredTokens(at: turn.now.timestamp)
+        if records.isEmpty { return }
+        if records.count == Controller.recordsPerBatchMax { nextTokenSweep = turn.now.instant }
+        turn.log(.info, "Removing expired delegation tokens.", [("tokens", "\(records.count)")])
         beginCommand()
         propose(facts: records)
     }
@@ -333,6 +351,7 @@ extension MetadataCommand {
         case .reassignPartitions(let moves, _): moves.count
         case .electLeaders(let partitions, _): partitions?.count ?? 1
         case .reportLogs(_, _, let reports): reports.count
+        case .security(let command): command.itemCount
         default: 1
         }
     }

@@ -109,6 +109,8 @@ extension MetadataCommand {
     fileprivate var isOfClients: Bool {
         switch self {
         case .createTopics, .autoCreateTopics, .deleteTopics, .createPartitions, .alterConfigs, .incrementalAlterConfigs, .reassignPartitions, .electLeaders: true
+        case .security(.bootstrapScram): false
+        case .security: true
         default: false
         }
     }

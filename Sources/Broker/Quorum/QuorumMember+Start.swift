@@ -29,6 +29,8 @@ extension QuorumMember {
             )
         }
         broker.quorum.startedEmpty = found.log.endOffset == 0
+        let bootstrap = try BootstrapUsersFile.read(from: directory.disk)
+        broker.startupSecurity.begin(found, bootstrap: bootstrap)
         var storage: StorageGuard
         do throws(DiskError) {
             storage = try StorageGuard(directory, config.quorum, turn: turn)
@@ -46,6 +48,7 @@ extension QuorumMember {
         } catch {
             throw StartError("Cannot reset the metadata log to the end of its snapshot: \(error)")
         }
+        if let bootstrap, bootstrap.isInitialVoter { member.office.bootstrapUsers = bootstrap.users }
         for warning in found.warnings { turn.log(.warning, "The metadata log needed repair.", [("reason", warning)]) }
         let replica = member.replica
         turn.log(

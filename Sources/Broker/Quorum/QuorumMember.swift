@@ -29,6 +29,7 @@ package final class QuorumMember {
     private var resumedAt: Offset = 0
     private var watch = QuorumWatch()
     private let shared: QuorumShared
+    private let startupSecurity: StartupSecurity
     /// The history of the applied metadata, as peers were last told.
     private var announced: ClusterHistory?
     private var chance: SeededGenerator
@@ -46,6 +47,7 @@ package final class QuorumMember {
         config = broker.config
         clusterID = broker.clusterID
         shared = broker.quorum
+        startupSecurity = broker.startupSecurity
         announced = state.metadata.committed.history
         replica = LogReplica(me, found, storage, config.quorum, chance: self.chance.split(), turn: turn)
         try replica.alignLog()
@@ -185,9 +187,9 @@ package final class QuorumMember {
     private func handle(_ frame: PeerFrame, from link: PeerLink) {
         switch frame {
         case .sasl(let message):
-            let credentials = ImageCredentials(state.metadata.committed, config.security)
+            let credentials = ImageCredentials(securityImage, config.security)
             links.authenticate(link, message, credentials: credentials, voters: replica.voters, lineage)
-        case .hello(let hello): if links.admit(link, image: state.metadata.committed) { greeted(link, hello) }
+        case .hello(let hello): if links.admit(link, image: securityImage) { greeted(link, hello) }
         case .raft(let message, let payload):
             guard let key = link.key else { return }
             if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }
@@ -224,6 +226,8 @@ package final class QuorumMember {
             replica.stopAtFork(leader: hello.key.id)
         }
     }
+
+    private var securityImage: ClusterImage { startupSecurity.image(insteadOf: state.metadata.committed) }
 
     private var lineage: Lineage { Lineage(state.metadata.committed, replica) }
 

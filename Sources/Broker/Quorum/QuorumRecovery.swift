@@ -120,6 +120,7 @@ package struct QuorumRecovery {
     private func setOldFilesAside(keeping kept: [String]) throws(DiskError) {
         let aside = "metadata.before.recovery.\(plan.metadataEnd)"
         try disk.createDirectory(aside)
+        disk.restrictAccess(aside)
         try disk.sync(.directory(""))
         for entry in try disk.list(QuorumLog.directory) {
             let path = QuorumLog.directory + "/" + entry.name

@@ -24,7 +24,7 @@ package enum QuorumStorage {
     /// - Throws: `.exists` when the directory holds a log or a snapshot already.
     @_optimize(none)
     package static func writeBootstrap(disk: any Disk, voters: [QuorumVoter]) throws(DiskError) {
-        try disk.createDirectory(QuorumLog.directory)
+        try createDirectory(on: disk)
         for entry in try disk.list(QuorumLog.directory) where isOfQuorum(entry.name) {
             throw DiskError(.exists, "format", QuorumLog.directory + "/" + entry.name)
         }
@@ -33,7 +33,7 @@ package enum QuorumStorage {
 
     @_optimize(none)
     static func writeVoters(disk: any Disk, voters: [QuorumVoter]) throws(DiskError) {
-        try disk.createDirectory(QuorumLog.directory)
+        try createDirectory(on: disk)
         let set = VoterSet(voters.map(\.voter))
         let header = SnapshotFile.Header(
             id: .start, timestamp: 0, voters: PlacedVoterSet(offset: -1, voters: set))
@@ -43,6 +43,12 @@ package enum QuorumStorage {
             SnapshotFile.section(.header, header.encode()) + SnapshotFile.section(.footer, footer.bytes)
         try disk.replaceWhole(SnapshotFile.path(.start), bytes, directory: QuorumLog.directory)
         try disk.sync(.directory(""))
+    }
+
+    /// The log and the snapshots hold credentials, so other users of the machine are kept out.
+    package static func createDirectory(on disk: any Disk) throws(DiskError) {
+        try disk.createDirectory(QuorumLog.directory)
+        disk.restrictAccess(QuorumLog.directory)
     }
 
     /// Whether the directory was formatted for a quorum, or has been part of one.
@@ -73,9 +79,10 @@ package enum QuorumStorage {
         do {
             let disk = directory.disk
             if !disk.exists(QuorumLog.directory) {
-                try disk.createDirectory(QuorumLog.directory)
+                try createDirectory(on: disk)
                 try disk.sync(.directory(""))
             }
+            disk.restrictAccess(QuorumLog.directory)  // Earlier releases left it readable.
             var warnings: [String] = []
             var hardState = try readHardState(disk, repairs: repairs, &warnings)
             leaveAbsurdTerm(&hardState, &warnings)

@@ -173,6 +173,7 @@ package final class ControlLoop {
             services.disks.reportFailedDirectories()
             services.mover.reportLocations()
         }
+        UserBootstrap(loop: loop, controller: services.controller).brokerRegistered()
         services.health.checkRoutes()
         services.losses.scanForElections()
         services.losses.reportLosses { [unowned services] in services.storage.confirm() }

@@ -113,7 +113,7 @@ package final class ControllerClient {
                     ids[$0.resource.name]
                 })
         case .done, .brokerRegistered, .producerIDsAllocated, .partitionsAltered, .directoriesSet,
-            .partitionsAnswered:
+            .partitionsAnswered, .security:
             return []
         }
     }

@@ -1,6 +1,7 @@
 import CommitLog
 import Host
 import Loops
+import Metadata
 import Ports
 import Quorum
 import Vocabulary
@@ -133,6 +134,16 @@ final class FormatStorage {
             if directory.isNew, let identity = directory.identity {
                 _ = try LogDirectory.open(directory.disk, identity: identity)
             }
+        }
+    }
+
+    func writeUsers(_ users: BootstrapUsers) throws(SettingsProblems) {
+        try write { directory in
+            guard directory.path == firstPath else { return }
+            try QuorumStorage.createDirectory(on: directory.disk)
+            let code = users.write(toLogDirectory: directory.path)
+            if code != 0 { throw DiskError(.io(code), "write", BootstrapUsers.path) }
+            try directory.disk.sync(.directory(TopicPartition.clusterMetadata.description))
         }
     }
 

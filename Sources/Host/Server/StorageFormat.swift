@@ -1,6 +1,7 @@
 import CommitLog
 import Glibc
 import Loops
+package import Metadata
 import Ports
 package import Quorum
 import Vocabulary
@@ -35,6 +36,8 @@ package struct StorageFormat {
     package var voters = Voters.members
     /// Brokers that are formatted already are left as they are; else they are a problem.
     package var ignoresFormatted = false
+    /// The first users of a new cluster; see `ScramArgument`.
+    package var scramUsers: [ScramUserCredential] = []
 
     package init() {}
 
@@ -66,9 +69,21 @@ package struct StorageFormat {
             }
         for storage in fresh { try storage.writeIdentities() }
         for storage in fresh {
-            try storage.writeVoters(storage.member.settings.broker.quorum.mayVote ? set : [])
+            let known = storage.member.settings.broker.quorum.mayVote ? set : []
+            try storage.writeUsers(BootstrapUsers(users: scramUsers, isInitialVoter: !known.isEmpty))
+            try storage.writeVoters(known)
         }
-        return leftAlone + fresh.flatMap(\.formattedLines) + [Self.line(of: set, clusterID)]
+        return leftAlone + fresh.flatMap(\.formattedLines) + userLines(isNewCluster: !set.isEmpty) + [Self.line(of: set, clusterID)]
+    }
+
+    private func userLines(isNewCluster: Bool) -> [String] {
+        if scramUsers.isEmpty { return [] }
+        let names = Set(scramUsers.map(\.user.exact)).sorted().map(\.text).joined(separator: ", ")
+        return [
+            isNewCluster
+                ? "The cluster starts with these SCRAM users: \(names)."
+                : "These SCRAM users can log in only until the broker has joined the cluster: \(names)."
+        ]
     }
 
     /// Refuses directories that are in use, or that the start after `--ignore-formatted` should not touch.

@@ -33,7 +33,7 @@ extension ClusterImage {
         if nextProducerID > 0 {
             records.append(.producerIDsAllocated(to: .none, epoch: -1, next: nextProducerID))
         }
-        return records
+        return records + securitySnapshotRecords
     }
 
     /// The image a snapshot describes.

@@ -158,6 +158,16 @@ package struct ClusterImage: Sendable, Equatable {
         case .producerIDsAllocated(_, _, let next):
             invariant(next >= nextProducerID, "producer ids went back: \(nextProducerID) -> \(next)")
             nextProducerID = next
+        case .aclCreated(let acl): acls.insert(acl)
+        case .aclDeleted(let acl): acls.remove(acl)
+        case .clientQuotaSet(let entity, let key, let value): clientQuotas.set(key, to: value, for: entity)
+        case .scramCredentialSet(let entry):
+            credentials.setScram(user: entry.user, mechanism: entry.mechanism, to: entry.credential)
+        case .scramCredentialDeleted(let user, let mechanism):
+            credentials.setScram(user: user, mechanism: mechanism, to: nil)
+        case .scramBootstrapEnded: credentials.endBootstrap()
+        case .delegationTokenSet(let token): credentials.setToken(id: token.id, to: token)
+        case .delegationTokenDeleted(let id): credentials.setToken(id: id, to: nil)
         }
     }
 

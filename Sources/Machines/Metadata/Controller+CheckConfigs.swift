@@ -101,6 +101,17 @@ extension Controller {
         try refuse(
             .perListener,
             "These security configs can be dynamically updated only per-listener using the listener prefix")
+        // Storing these would suggest that they apply. A stored value can still be deleted.
+        let startOnly = set.filter { name in
+            guard let base = catalogue[name]?.name else { return false }
+            return base.hasPrefix("sasl.") || base == "connections.max.reauth.ms" || base == "allow.plaintext"
+        }
+        if !startOnly.isEmpty {
+            throw MetadataError(
+                .invalidRequest,
+                "Cannot update these configs dynamically: [\(startOnly.joined(separator: ", "))]. "
+                    + "Edit the configuration file and restart the broker.")
+        }
         for name in set {
             do throws(ConfigError) {
                 try catalogue.validate(name, values[name]!)

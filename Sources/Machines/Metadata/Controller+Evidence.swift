@@ -23,7 +23,7 @@ extension Controller {
         -> MetadataDecision
     {
         let broker = try registered(id, epoch)
-        try require(.verifiedStorage)
+        try image.require(.verifiedStorage)
         var draft = Draft(image)
         var rules = RulesByTopic(configs, restartedUnclean: nil)
         for report in reports where broker.isActive {
@@ -53,19 +53,11 @@ extension Controller {
         _ id: BrokerID, _ epoch: Int64, _ directories: [UUID128]
     ) throws(MetadataError) -> MetadataDecision {
         let broker = try registered(id, epoch)
-        try require(.verifiedStorage)
+        try image.require(.verifiedStorage)
         let changed = directories.filter {
             broker.directories.contains($0) && image.storageEpochs[$0] != epoch
         }
         return MetadataDecision(
             records: changed.map { .storageEpochSet(directory: $0, epoch: epoch) }, reply: .done)
-    }
-
-    private func require(_ version: MetadataVersion) throws(MetadataError) {
-        guard image.metadataVersion < version else { return }
-        throw MetadataError(
-            .unsupportedVersion,
-            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize"
-        )
     }
 }

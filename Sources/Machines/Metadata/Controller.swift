@@ -115,6 +115,7 @@ package struct Controller: Sendable {
             case .electLeaders(let partitions, let unclean): electLeaders(partitions, unclean: unclean)
             case .reportLogs(let id, let epoch, let reports): try reportLogs(id, epoch, reports)
             case .recordStorageEpoch(let id, let epoch, let directories): try recordStorageEpoch(id, epoch, directories)
+            case .security(let command): try SecurityController(configs: configs).decide(command, at: now)
             }
         if decision.isAtomic, decision.records.count > Self.recordsPerBatchMax {
             throw MetadataError(.policyViolation, "Unable to perform excessively large batch operation.")

@@ -66,6 +66,7 @@ extension MetadataCommand {
         case .electLeaders(let partitions, let unclean):
             out.put(partitions) { out, partitions in out.put(partitions) { $1.encode(to: &$0) } }
             out.put(unclean)
+        case .security(let command): command.encode(to: &out)
         }
         return out.bytes
     }
@@ -102,6 +103,7 @@ extension MetadataCommand {
         case updateFeatures = 21
         case reportLogs = 22
         case recordStorageEpoch = 23
+        case security = 24
     }
 
     private var type: CommandType {
@@ -128,6 +130,7 @@ extension MetadataCommand {
         case .updateFeatures: .updateFeatures
         case .reportLogs: .reportLogs
         case .recordStorageEpoch: .recordStorageEpoch
+        case .security: .security
         }
     }
 
@@ -194,6 +197,7 @@ extension MetadataCommand {
             .electLeaders(
                 try input.optional { input throws(FieldError) in try input.array(itemBytesMin: 5, PartitionName.init(from:)) },
                 unclean: try input.boolean())
+        case .security: .security(try SecurityCommand(from: &input))
         }
     }
 }

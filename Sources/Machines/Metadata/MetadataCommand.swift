@@ -40,6 +40,10 @@ package enum MetadataCommand: Sendable {
     /// The logs of leaderless partitions, and of those whose leader lacks committed records.
     case reportLogs(BrokerID, epoch: Int64, [LogReport])
     case recordStorageEpoch(BrokerID, epoch: Int64, directories: [UUID128])
+
+    // From `MetadataVersion.security` on.
+
+    case security(SecurityCommand)
 }
 
 package struct FeatureUpdate: Sendable {

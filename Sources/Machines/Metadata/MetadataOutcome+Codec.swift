@@ -21,6 +21,7 @@ extension MetadataOutcome {
         case .success(.partitionsAltered(let results)): out.put(results) { $1.encode(to: &$0) }
         case .success(.directoriesSet(let results)): out.put(results) { $1.encode(to: &$0) }
         case .success(.partitionsAnswered(let results)): out.put(results) { $1.encode(to: &$0) }
+        case .success(.security(let reply)): reply.encode(to: &out)
         }
         return out.bytes
     }
@@ -46,6 +47,7 @@ extension MetadataOutcome {
         case .success(.partitionsAltered): .partitionsAltered
         case .success(.directoriesSet): .directoriesSet
         case .success(.partitionsAnswered): .partitionsAnswered
+        case .success(.security): .security
         }
     }
 
@@ -74,6 +76,7 @@ extension MetadataOutcome {
             .success(.directoriesSet(try input.array(itemBytesMin: 22, DirectoryResult.init(from:))))
         case .partitionsAnswered:
             .success(.partitionsAnswered(try input.array(itemBytesMin: 6, PartitionAnswer.init(from:))))
+        case .security: .success(.security(try SecurityReply(from: &input)))
         }
     }
 }
@@ -90,5 +93,6 @@ private enum OutcomeType: UInt64 {
     case partitionsAltered = 8
     case directoriesSet = 9
     case partitionsAnswered = 11
+    case security = 12
     case topicsCreated = 10  // 2 was the same with all configurations of each topic.
 }

@@ -58,6 +58,18 @@ extension MetadataRecord {
             out.put(id)
             out.put(epoch)
             out.put(next)
+        case .aclCreated(let acl), .aclDeleted(let acl): acl.encode(to: &out)
+        case .clientQuotaSet(let entity, let key, let value):
+            entity.encode(to: &out)
+            out.put(key.rawValue)
+            out.put(quota: value)
+        case .scramCredentialSet(let entry): entry.encode(to: &out)
+        case .scramCredentialDeleted(let user, let mechanism):
+            out.put(user)
+            out.put(mechanism)
+        case .scramBootstrapEnded: break
+        case .delegationTokenSet(let token): token.encode(to: &out)
+        case .delegationTokenDeleted(let id): out.put(id)
         }
         return out.bytes
     }
@@ -91,6 +103,14 @@ extension MetadataRecord {
         case brokerDirectoriesStrained = 17
         case historyStarted = 18
         case storageEpochSet = 19
+        case aclCreated = 20
+        case aclDeleted = 21
+        case clientQuotaSet = 22
+        case scramCredentialSet = 23
+        case scramCredentialDeleted = 24
+        case scramBootstrapEnded = 25
+        case delegationTokenSet = 26
+        case delegationTokenDeleted = 27
     }
 
     private var type: RecordType {
@@ -114,6 +134,14 @@ extension MetadataRecord {
         case .brokerDirectoriesStrained: .brokerDirectoriesStrained
         case .historyStarted: .historyStarted
         case .storageEpochSet: .storageEpochSet
+        case .aclCreated: .aclCreated
+        case .aclDeleted: .aclDeleted
+        case .clientQuotaSet: .clientQuotaSet
+        case .scramCredentialSet: .scramCredentialSet
+        case .scramCredentialDeleted: .scramCredentialDeleted
+        case .scramBootstrapEnded: .scramBootstrapEnded
+        case .delegationTokenSet: .delegationTokenSet
+        case .delegationTokenDeleted: .delegationTokenDeleted
         }
     }
 
@@ -155,6 +183,16 @@ extension MetadataRecord {
             .producerIDsAllocated(
                 to: try input.broker(), epoch: try input.integer(Int64.self),
                 next: try input.integer(Int64.self))
+        case .aclCreated: .aclCreated(try ACLBinding(from: &input))
+        case .aclDeleted: .aclDeleted(try ACLBinding(from: &input))
+        case .clientQuotaSet:
+            .clientQuotaSet(try QuotaEntity(from: &input), try QuotaKey(from: &input), value: try input.storedQuota())
+        case .scramCredentialSet: .scramCredentialSet(try ScramUserCredential(from: &input))
+        case .scramCredentialDeleted:
+            .scramCredentialDeleted(user: try input.string(), mechanism: try input.integer(Int8.self))
+        case .scramBootstrapEnded: .scramBootstrapEnded
+        case .delegationTokenSet: .delegationTokenSet(try DelegationToken(from: &input))
+        case .delegationTokenDeleted: .delegationTokenDeleted(id: try input.string())
         }
     }
 }

@@ -34,4 +34,18 @@ package enum MetadataRecord: Hashable, Sendable {
     case historyStarted(ClusterHistory)
     /// The log directory holds this broker epoch or a later one, unless it was wiped or restored.
     case storageEpochSet(directory: UUID128, epoch: Int64)
+
+    // From `MetadataVersion.security` on.
+
+    case aclCreated(ACLBinding)
+    case aclDeleted(ACLBinding)
+    /// A nil value removes the quota.
+    case clientQuotaSet(QuotaEntity, QuotaKey, value: Double?)
+    case scramCredentialSet(ScramUserCredential)
+    case scramCredentialDeleted(user: String, mechanism: Int8)
+    /// The cluster has had a SCRAM user. Only in snapshots: `scramCredentialSet` says the same.
+    case scramBootstrapEnded
+    /// Creates or replaces the token.
+    case delegationTokenSet(DelegationToken)
+    case delegationTokenDeleted(id: String)
 }

@@ -28,6 +28,7 @@ package enum MetadataReply: Sendable, Equatable {
     case partitionsAltered([PartitionResult])
     case directoriesSet([DirectoryResult])
     case partitionsAnswered([PartitionAnswer])
+    case security(SecurityReply)
 }
 
 /// What became of a request for one partition.

@@ -10,8 +10,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case verifiedStorage = 2
     /// Replicas agree on which tombstones and transaction markers compaction may remove.
     case coordinatedCompaction = 3
+    /// ACLs, client quotas, SCRAM credentials and delegation tokens.
+    case security = 4
 
-    package static let latest: MetadataVersion = .coordinatedCompaction
+    package static let latest: MetadataVersion = .security
     package static let feature: String = "metadata.version"
 
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
@@ -21,6 +23,13 @@ extension ClusterImage {
     /// The finalized level. A broker stops before it applies a level that it does not know.
     package var metadataVersion: MetadataVersion {
         features[MetadataVersion.feature].map { MetadataVersion(rawValue: $0) ?? .latest } ?? .initial
+    }
+
+    package func require(_ version: MetadataVersion) throws(MetadataError) {
+        guard metadataVersion < version else { return }
+        throw MetadataError(
+            .unsupportedVersion,
+            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize")
     }
 
     /// The finalized features as clients see them, sorted by name.

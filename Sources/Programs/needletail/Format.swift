@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientRuntime
 import Glibc
 import Loops
+import Metadata
 import Quorum
 import Server
 import Vocabulary
@@ -20,10 +21,14 @@ struct Format: ParsableCommand {
             Generate the ids with --random-uuid. To join an existing cluster, pass its id and \
             --no-initial-voters.
 
+            --add-scram creates the first users of a new cluster. Pass the same users on every machine if \
+            the brokers log in to each other with SCRAM. Only derived keys are stored.
+
             Examples:
               needletail format config/cluster-1.properties config/cluster-2.properties config/cluster-3.properties
               needletail format broker.properties --cluster-id ID --initial-voters 1@a:9093:DIR1,2@b:9093:DIR2,3@c:9093:DIR3
               needletail format broker.properties --cluster-id ID --no-initial-voters
+              needletail format broker.properties --add-scram 'SCRAM-SHA-256=[name=admin,password=secret]'
               needletail format --random-uuid
             """)
 
@@ -53,6 +58,13 @@ struct Format: ParsableCommand {
             "Override a property of the file. Requires a single file. May be repeated.",
             valueName: "name=value"))
     var override: [String] = []
+
+    @Option(
+        name: [.customShort("S"), .long],
+        help: ArgumentHelp(
+            "Add a SCRAM user. The fields are name, password, iterations, and in Base64 salt and saltedpassword. May be repeated.",
+            valueName: "mechanism=[field=value,...]"))
+    var addScram: [String] = []
 
     @Flag(name: .long, help: "Print a random cluster or directory id and exit.")
     var randomUUID = false
@@ -86,6 +98,7 @@ struct Format: ParsableCommand {
         var format = StorageFormat()
         format.clusterID = clusterID
         format.ignoresFormatted = ignoreFormatted
+        format.scramUsers = try scramUsers()
         format.voters = noInitialVoters ? .none : try givenVoters().map { .given($0) } ?? .members
         var problems: [SettingsProblem] = []
         var members: [StorageFormat.Member] = []
@@ -104,6 +117,24 @@ struct Format: ParsableCommand {
             for problem in error.problems { writeLine("needletail: \(problem)", to: STDERR_FILENO) }
             throw ExitCode.failure
         }
+    }
+
+    private func scramUsers() throws -> [ScramUserCredential] {
+        guard addScram.count <= SecurityLimits.itemsPerRequest else {
+            throw ValidationError("--add-scram can be given at most \(SecurityLimits.itemsPerRequest) times.")
+        }
+        var users: [ScramUserCredential] = []
+        for (index, argument) in addScram.enumerated() {
+            let user: ScramUserCredential
+            do { user = try ScramArgument.parse(argument) } catch {
+                throw ValidationError("--add-scram number \(index + 1): \(error)")
+            }
+            if users.contains(where: { $0.user.exact == user.user.exact && $0.mechanism == user.mechanism }) {
+                throw ValidationError("--add-scram names user \(user.user) twice for the same mechanism.")
+            }
+            users.append(user)
+        }
+        return users
     }
 
     private func givenVoters() throws -> [QuorumVoter]? {

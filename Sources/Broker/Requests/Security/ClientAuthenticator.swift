@@ -209,7 +209,8 @@ package final class ClientAuthenticator {
             invariantFailed("no SASL exchange is in progress")
         }
         let nowMs = loop.turn.now.timestamp.milliseconds
-        let credentials = ImageCredentials(loop.topology.image, settings)
+        let image = loop.broker.startupSecurity.image(insteadOf: loop.topology.image)
+        let credentials = ImageCredentials(image, settings)
         let isReported = server.pendingFailure != nil
         let step = server.step(message, credentials: credentials, nowMs: nowMs)
         switch step {

@@ -183,6 +183,12 @@ package final class PosixDisk: Disk {
         if mkdir(full(path), 0o755) != 0, errno != EEXIST { throw Self.error("mkdir", full(path)) }
     }
 
+    package func restrictAccess(_ directory: String) {
+        var facts = stat()
+        guard stat(full(directory), &facts) == 0, facts.st_mode & 0o007 != 0 else { return }
+        _ = chmod(full(directory), facts.st_mode & 0o7770)
+    }
+
     package func removeDirectory(_ path: String) throws(DiskError) {
         try checkOnline("rmdir", path)
         for descriptor in files.withLock({ $0.forget(below: path) }) { Glibc.close(descriptor) }

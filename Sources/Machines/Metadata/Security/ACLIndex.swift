@@ -25,7 +25,7 @@ package struct ACLIndex: Equatable, Sendable {
     package var isEmpty: Bool { count == 0 }
 
     /// Sorted.
-    package var all: [ACLBinding] { matching { _ in true } }
+    package var all: [ACLBinding] { matching(ACLFilter()) }
 
     package static func == (a: Self, b: Self) -> Bool { a.generation == b.generation && a.all == b.all }
 
@@ -33,15 +33,29 @@ package struct ACLIndex: Equatable, Sendable {
         types[Self.slot(binding.resourceType)].byPrincipal[binding.principal]?.contains(binding) ?? false
     }
 
-    /// Visits every ACL. The result is sorted.
-    package func matching(_ isIncluded: (ACLBinding) -> Bool) -> [ACLBinding] {
+    /// Sorted.
+    package func matching(_ filter: ACLFilter) -> [ACLBinding] {
+        if let only = filter.onlyMatch { return contains(only) ? [only] : [] }
         var found: [ACLBinding] = []
-        for index in types {
-            for bindings in index.byPrincipal.values {
-                for binding in bindings where isIncluded(binding) { found.append(binding) }
+        for index in indexes(for: filter) {
+            let sets =
+                filter.principal.map { [index.byPrincipal[$0] ?? []] } ?? Array(index.byPrincipal.values)
+            for bindings in sets {
+                for binding in bindings where filter.matches(binding) { found.append(binding) }
             }
         }
         return found.sorted()
+    }
+
+    /// An upper bound of the number of ACLs that `matching` visits.
+    func candidateCount(for filter: ACLFilter) -> Int {
+        if filter.onlyMatch != nil { return 1 }
+        guard let principal = filter.principal else { return count }
+        return indexes(for: filter).reduce(0) { $0 + ($1.byPrincipal[principal]?.count ?? 0) }
+    }
+
+    private func indexes(for filter: ACLFilter) -> [TypeIndex] {
+        filter.resourceType.map { [types[Self.slot($0)]] } ?? types
     }
 
     /// Does nothing if the ACL exists.

@@ -22,6 +22,23 @@ package struct QuotaEntity: Hashable, Comparable, Sendable, CustomStringConverti
         self.ip = ip
     }
 
+    /// The inverse of `components`, in any order.
+    package init(components: [(type: String, name: String?)]) throws(MetadataError) {
+        self.init()
+        for (type, text) in components {
+            let name: Name = text.map { .named($0.exact) } ?? .default
+            switch type {
+            case "user" where user == .any: user = name
+            case "client-id" where clientID == .any: clientID = name
+            case "ip" where ip == .any: ip = name
+            case "user", "client-id", "ip":
+                throw MetadataError(
+                    .invalidRequest, "Invalid client quota entity, duplicate entity entry \(type)")
+            default: throw MetadataError(.invalidRequest, "Unhandled client quota entity type: \(type)")
+            }
+        }
+    }
+
     /// The components that are present, under Kafka's type names. A nil name is the default.
     package var components: [(type: String, name: String?)] {
         var found: [(type: String, name: String?)] = []

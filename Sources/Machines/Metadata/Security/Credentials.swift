@@ -23,6 +23,8 @@ package struct StoredScramCredential: Hashable, Sendable, CustomStringConvertibl
 
 /// A user's credential for one mechanism.
 package struct ScramUserCredential: Hashable, Sendable {
+    package static let mechanisms: ClosedRange<Int8> = 1...2
+
     package let user: String
     /// Kafka's code: 1 for SCRAM-SHA-256, 2 for SCRAM-SHA-512.
     package let mechanism: Int8
@@ -71,37 +73,52 @@ package struct DelegationToken: Hashable, Sendable {
 package struct Credentials: Hashable, Sendable {
     /// Each list is sorted by mechanism.
     private var users: TreeDictionary<ExactText, [ScramUserCredential]> = [:]
-    private var tokens: TreeDictionary<ExactText, DelegationToken> = [:]
+    private var tokensByID: TreeDictionary<ExactText, DelegationToken> = [:]
+    private var tokenCounts: TreeDictionary<ExactText, Int> = [:]
+    /// The cluster has had a SCRAM user, so the users of `format --add-scram` no longer count.
+    package private(set) var isBootstrapOver: Bool = false
+    /// A hash of the token ids, like `ACLIndex.generation`. Compare it for equality only.
+    package private(set) var tokenGeneration: Int = 0
 
     package var userCount: Int { users.count }
-    package var tokenCount: Int { tokens.count }
+    package var tokenCount: Int { tokensByID.count }
 
     /// Sorted by user, then by mechanism.
     package var allScram: [ScramUserCredential] { users.sorted { $0.key < $1.key }.flatMap(\.value) }
 
     /// Sorted by id.
-    package var allTokens: [DelegationToken] { tokens.sorted { $0.key < $1.key }.map(\.value) }
+    package var allTokens: [DelegationToken] { tokens { _ in true } }
+
+    /// Sorted by id.
+    package func tokens(where isIncluded: (DelegationToken) -> Bool) -> [DelegationToken] {
+        tokensByID.values.filter(isIncluded).sorted { $0.id.exact < $1.id.exact }
+    }
+
+    func tokenCount(requestedBy principal: String) -> Int { tokenCounts[principal.exact] ?? 0 }
 
     package func scram(user: String) -> [ScramUserCredential] { users[user.exact] ?? [] }
-    package func token(id: String) -> DelegationToken? { tokens[id.exact] }
+    package func token(id: String) -> DelegationToken? { tokensByID[id.exact] }
 
     mutating func setScram(user: String, mechanism: Int8, to credential: StoredScramCredential?) {
         var list = scram(user: user).filter { $0.mechanism != mechanism }
         if let credential {
+            endBootstrap()
             list.append(ScramUserCredential(user: user, mechanism: mechanism, credential: credential))
         }
         users[user.exact] = list.isEmpty ? nil : list.sorted { $0.mechanism < $1.mechanism }
     }
 
-    mutating func setToken(id: String, to token: DelegationToken?) { tokens[id.exact] = token }
-}
+    mutating func endBootstrap() { isBootstrapOver = true }
 
-extension ClusterImage {
-    /// - Parameter mechanism: Kafka's code, 1 for SCRAM-SHA-256 or 2 for SCRAM-SHA-512.
-    package func scramCredential(user: String, mechanism: Int8) -> StoredScramCredential? {
-        credentials.scram(user: user).first { $0.mechanism == mechanism }?.credential
+    mutating func setToken(id: String, to token: DelegationToken?) {
+        if let old = tokensByID[id.exact] { count(old, -1) }
+        if let token { count(token, 1) }
+        tokensByID[id.exact] = token
     }
 
-    /// An expired token stays until the controller removes it, so check `expiresAtMs`.
-    package func delegationToken(id: String) -> DelegationToken? { credentials.token(id: id) }
+    private mutating func count(_ token: DelegationToken, _ change: Int) {
+        let count = tokenCount(requestedBy: token.requester) + change
+        tokenCounts[token.requester.exact] = count == 0 ? nil : count
+        tokenGeneration ^= token.id.exact.hashValue
+    }
 }

@@ -7,8 +7,13 @@ package struct SegmentDump {
     let dump: DumpReport
     let path: String
     let base: Int64
+    /// Describes an entry of the metadata log without its secrets. Returns nil for any other value.
+    let describeEntry: ([UInt8]) -> [String]?
+    private let isInMetadataDirectory: Bool
 
-    package init(dump: DumpReport, path: String, base: Int64) {
+    package init(dump: DumpReport, path: String, base: Int64, describeEntry: @escaping ([UInt8]) -> [String]?) {
+        self.describeEntry = describeEntry
+        isInMetadataDirectory = Self.isInMetadataDirectory(path)
         self.dump = dump
         self.path = path
         self.base = base
@@ -86,13 +91,36 @@ package struct SegmentDump {
             var at = 0
             for _ in 0..<header.recordCount {
                 let record = try readRecord(payload.span.bytes, &at)
-                var line = TerminalLine("    \(header.offset(of: record)) \(time(header.timestamp(of: record))) key ")
+                let position = "    \(header.offset(of: record)) \(time(header.timestamp(of: record)))"
+                if let lines = metadataLines(record, header, payload) {
+                    for line in lines { dump.line("\(position) \(line)") }
+                    continue
+                }
+                var line = TerminalLine("\(position) key ")
                 line += show(record.key, payload) + TerminalLine(" value ") + show(record.value, payload)
                 dump.line(line + headers(record, payload))
             }
         } catch {
             dump.problem(path, "records of offsets \(header.baseOffset)-\(header.lastOffset): \(error)")
         }
+    }
+
+    /// The metadata log holds secrets, so its values are never printed as they are. A segment that was copied out of
+    /// its directory is recognized by its batches, which repeat the leader epoch as the base sequence.
+    private func metadataLines(_ record: RecordView, _ header: BatchHeader, _ payload: [UInt8]) -> [String]? {
+        let resemblesEntry =
+            record.key == nil && !header.isIdempotent && header.baseSequence > 0
+            && header.baseSequence == header.partitionLeaderEpoch
+        guard isInMetadataDirectory || resemblesEntry, let value = record.value else { return nil }
+        if let lines = describeEntry(Array(payload[value])) { return lines }
+        return isInMetadataDirectory ? ["an unreadable entry of \(value.count) bytes"] : nil
+    }
+
+    private static func isInMetadataDirectory(_ path: String) -> Bool {
+        guard let resolved = realpath(path, nil) else { return false }
+        defer { free(resolved) }
+        let directory = String(cString: resolved).split(separator: "/").dropLast().last ?? ""
+        return directory == "__cluster_metadata-0" || directory.hasPrefix("metadata.before.recovery.")
     }
 
     private func headers(_ record: RecordView, _ payload: [UInt8]) -> TerminalLine {

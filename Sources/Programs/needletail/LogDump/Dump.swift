@@ -1,6 +1,7 @@
 import ClientRuntime
 import CommitLog
 import Glibc
+import Quorum
 import Vocabulary
 
 /// One run of `log dump`: goes through the files below a path and keeps count.
@@ -58,7 +59,7 @@ final class Dump {
         switch suffix {
         case ".log" where segmentBase(path) != nil:
             report.line("\(path)")
-            SegmentDump(dump: report, path: path, base: segmentBase(path)!).run()
+            SegmentDump(dump: report, path: path, base: segmentBase(path)!, describeEntry: EntryDescription.lines).run()
         case ".index", ".timeindex", ".txnindex":
             report.line("\(path)")
             IndexDump(dump: report, path: path).run(suffix, base: segmentBase(path))

@@ -19,6 +19,8 @@ struct LogDump: ParsableCommand {
             The command only reads, so it is safe while the broker runs. It may then report a partially \
             written last batch, and checkpoints may be stale.
 
+            Records of the metadata log are described without passwords, keys and znode data.
+
             Examples:
               needletail log dump data/orders-0
               needletail log dump --records data/orders-0/00000000000000000000.log
