@@ -333,6 +333,22 @@ void nt_keep_freed_memory(void) {
 void nt_ignore_sigpipe(void) { signal(SIGPIPE, SIG_IGN); }
 int nt_name_thread(const char *name) { return pthread_setname_np(pthread_self(), name); }
 
+void nt_lower_thread_priority(void) {
+    // Linux keeps the nice value per thread.
+    int niceness = getpriority(PRIO_PROCESS, 0) + 10;
+    if (niceness > 19) niceness = 19;
+    // `struct sched_attr`, which older C libraries lack. Since Linux 6.12 `runtime` is the time slice, and a thread that
+    // wakes up with a shorter one preempts this thread at once.
+    struct {
+        uint32_t size, policy;
+        uint64_t flags;
+        int32_t nice;
+        uint32_t priority;
+        uint64_t runtime, deadline, period;
+    } attributes = {.size = sizeof attributes, .policy = SCHED_BATCH, .nice = niceness, .runtime = 5000000};
+    if (syscall(SYS_sched_setattr, 0, &attributes, 0) != 0) setpriority(PRIO_PROCESS, 0, niceness);
+}
+
 static struct timespec at(int64_t nanoseconds) {
     struct timespec time = {nanoseconds / 1000000000, nanoseconds % 1000000000};
     return time;

@@ -4,6 +4,7 @@ import Glibc
 import Host
 package import Logging
 package import Loops
+import Metadata
 import Platform
 import Ports
 import Synchronization
@@ -24,6 +25,7 @@ package final class Node: Sendable {
     private let state: NodeState
     private let addresses: String
     private let budget: DescriptorBudget
+    private let watcher: ListenerWatcher
 
     /// Starts everything but what Kafka's clients are served by, which waits for the quorum: `waitUntilReady`.
     /// - Parameter mayMove: takes any port for HTTP and for ZooKeeper's clients when the configured one is in
@@ -32,15 +34,15 @@ package final class Node: Sendable {
     package init(_ settings: BrokerSettings, logger: Logger, mayMove: Bool = false) throws(SettingsProblems) {
         let started = SystemClock.instant()
         let budget = DescriptorBudget(connectionsMax: settings.connectionsMax, disks: settings.logDirs.count)
+        let tls = try TLSMaterial.loadAll(settings, logger: logger)
         try Self.checkDirectories(settings)
         let disks = try Self.openDisks(settings.logDirs, budget, logger)
         let journals = try Self.openJournalDisks(settings, disks, budget)
         var all = disks
         for disk in journals where !all.contains(where: { $0 === disk }) { all.append(disk) }
-        let limits = ConnectionLimits(
-            totalMax: budget.connections, perAddressMax: settings.connectionsPerAddressMax,
-            overrides: settings.connectionsPerAddressOverrides)
-        let open = try NodeListeners(settings, limits: limits, mayMove: mayMove, logger)
+        let listenerLimits = ListenerLimits(settings, ceiling: budget.connectionsCeiling)
+        let limits = listenerLimits.broker
+        let open = try NodeListeners(settings, limits: listenerLimits, mayMove: mayMove, logger)
 
         var config = settings.broker
         config.endpoints = Self.endpoints(settings.advertised, open.clients)
@@ -49,9 +51,12 @@ package final class Node: Sendable {
                 [settings.controllerAdvertised].compactMap { $0 }, open.controllers
             ).first
         let syncNumbers = SyncNumbers()
+        var reactorSettings = settings.reactor
+        for material in tls { reactorSettings.tls[material.listener.name] = material.listener }
         let reactor = Reactor(
-            settings: settings.reactor, limits: limits, listeners: open.ofDataLoops,
+            settings: reactorSettings, limits: limits, listeners: open.ofDataLoops,
             quorumListeners: open.ofQuorumLoop, disks: all, logger: logger, observeSync: syncNumbers.observer)
+        listenerLimits.apply({ settings.broker.properties[$0] }, quotas: ClientQuotas(), to: reactor.connectionRates)
 
         let broker: Broker
         do throws(SettingsProblems) {
@@ -64,7 +69,9 @@ package final class Node: Sendable {
         syncNumbers.report(to: broker.metrics)
         let state = NodeState(started: started)
         httpListener = open.http
-        http = open.ofHTTP.map { HTTPServer($0, respond: Console.routes(broker, reactor, limits, state)) }
+        watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
+        let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
+        http = open.ofHTTP.map { HTTPServer($0, tls: https, respond: Console.routes(broker, reactor, limits, state)) }
         self.settings = settings
         self.broker = broker
         listeners = open.clients
@@ -88,6 +95,7 @@ package final class Node: Sendable {
             throw SettingsProblems(problems: [SettingsProblem(place: "broker", message: error.description)])
         case .up: break
         }
+        watcher.checkNow()
         if !reactor.startDataLoops(of: broker) { return false }
         _ = state.enter(.ready)
         let milliseconds = (SystemClock.instant() - state.started) / 1_000_000
@@ -136,6 +144,7 @@ package final class Node: Sendable {
         let limit = start.adding(milliseconds: wasReady ? Self.stopMaxMs : Self.startEndsMs)
         logger.info("Shutting down.")
         reactor.gate.open(.stopped)
+        watcher.stop()
         if wasReady { handOver(until: start.adding(milliseconds: graceMs)) }
         let isDone = reactor.finishLoops(by: SystemClock.instant().adding(milliseconds: graceMs)) && reactor.finishControl(by: limit)
         if isDone { waitToLeave(until: min(limit, SystemClock.instant().adding(milliseconds: graceMs))) }
@@ -286,6 +295,8 @@ final class NodeState: Sendable {
 /// the hard one.
 struct DescriptorBudget {
     let connections: Int
+    /// What `max.connections` can be raised to at run time.
+    let connectionsCeiling: Int
     let filesPerDisk: Int
     private static let reserve = 128
 
@@ -295,5 +306,6 @@ struct DescriptorBudget {
         let files = min(8192, max(64, limit / 3))
         connections = max(16, min(connectionsMax, limit - files))
         filesPerDisk = max(32, min(8192, limit - connections) / max(1, disks))
+        connectionsCeiling = max(connections, limit - filesPerDisk * max(1, disks))
     }
 }

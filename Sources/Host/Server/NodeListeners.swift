@@ -17,33 +17,26 @@ struct NodeListeners {
 
     var all: [Listener] { clients + controllers + zookeepers }
 
-    /// Replicas hold one connection to each other, two for a moment. Their number is bounded all the same: strangers
-    /// must not use up the descriptors that files need.
-    private static let replicaConnectionsMax = 64
     /// A replica that is silent so long is not there any more.
     private static let replicaDeadMs: Int32 = 10_000
     /// Replicas say hello, and ZooKeeper's clients ask for their session, as soon as they are connected.
     private static let greetingMs: Int64 = 10_000
 
     /// Opens all of them, or none.
-    /// - Parameters:
-    ///   - limits: of Kafka's clients; ZooKeeper's count in their total.
-    ///   - mayMove: takes any port for ZooKeeper's clients and for HTTP when the one asked for is unavailable.
+    /// - Parameter mayMove: takes any port for ZooKeeper's clients and for HTTP when the one asked for is unavailable.
     init(
-        _ settings: BrokerSettings, limits: ConnectionLimits, mayMove: Bool, _ logger: Logger
+        _ settings: BrokerSettings, limits: ListenerLimits, mayMove: Bool, _ logger: Logger
     ) throws(SettingsProblems) {
         do throws(SettingsProblem) {
             for listener in settings.listeners {
-                let open = try OpenListener.open(listener, backlog: settings.backlog)
+                var open = try OpenListener.open(listener, backlog: settings.backlog)
+                open.limits = limits[listener.name]
                 ofDataLoops.append(open)
                 clients.append(listener.at(open.port))
             }
-            let replicas = ConnectionLimits(
-                totalMax: Self.replicaConnectionsMax,
-                totalRefusal: .init(property: "controller.listener.names"))
             for listener in settings.controllerListeners {
                 var open = try OpenListener.open(listener, backlog: settings.backlog)
-                open.limits = replicas
+                open.limits = limits[listener.name]
                 open.deadPeerMs = Self.replicaDeadMs
                 open.greetingMs = Self.greetingMs
                 open.isForReplicas = true
@@ -52,7 +45,7 @@ struct NodeListeners {
             }
             let zookeeperClients = ConnectionLimits(
                 perAddressMax: settings.broker.zookeeper.connectionsPerAddressMax,
-                perAddressRefusal: .init(property: "zookeeper.maxClientCnxns"), within: limits)
+                perAddressRefusal: .init(property: "zookeeper.maxClientCnxns"), within: limits.broker)
             for listener in settings.zookeeperListeners {
                 var open = try Self.open(
                     listener, settings.backlog, property: "zookeeper.listeners", mayMove: mayMove, logger)

@@ -36,8 +36,17 @@ package final class TLSHandle {
         return pointer
     }
 
+    package var isEstablished: Bool { SSL_is_init_finished(pointer) == 1 }
+
+    /// - Parameter codes: from OpenSSL's error queue, oldest first.
+    /// - Returns: nil if they say no more than that the peer has closed the connection.
+    package func failure(among codes: [UInt]) -> HandshakeFailure? {
+        codes.first { ERR_GET_LIB($0) != 0 && ERR_GET_LIB($0) != ERR_LIB_SYS }
+            .flatMap { ERR_GET_REASON($0) == SSL_R_UNEXPECTED_EOF_WHILE_READING ? nil : failure($0) }
+    }
+
     /// - Parameter code: from OpenSSL's error queue.
-    func failure(_ code: UInt) -> HandshakeFailure {
+    package func failure(_ code: UInt) -> HandshakeFailure {
         let general = HandshakeFailure(openSSLError: code)
         return notes.rejection ?? general
     }

@@ -113,17 +113,17 @@ extension ConfigCatalogue {
             "socket.listen.backlog.size", .int, "2147483647", .atLeast(1),
             does: "Length of the accept queue, capped by net.core.somaxconn. A short queue delays bursts of connections.")
         add(
-            "max.connections", .int, "2147483647", .atLeast(0), reach: .clusterWide, .atStart, ofListeners: true,
+            "max.connections", .int, "2147483647", .atLeast(0), reach: .clusterWide, ofListeners: true,
             does: "Maximum number of Kafka and ZooKeeper protocol connections. The file descriptor limit also caps it.")
         add(
-            "max.connections.per.ip", .int, "2147483647", .atLeast(0), reach: .clusterWide, .atStart,
+            "max.connections.per.ip", .int, "2147483647", .atLeast(0), reach: .clusterWide,
             does: "Maximum number of Kafka protocol connections from one IP address.")
         add(
-            "max.connections.per.ip.overrides", .string, "", .any, reach: .clusterWide, .atStart,
+            "max.connections.per.ip.overrides", .string, "", .any, reach: .clusterWide,
             does: "Exceptions to max.connections.per.ip, as a list of ip:count. Host names are not resolved.")
         add(
-            "max.connection.creation.rate", .int, "2147483647", .atLeast(0), reach: .clusterWide, .later, ofListeners: true,
-            does: "Maximum number of new connections per second.")
+            "max.connection.creation.rate", .int, "2147483647", .atLeast(0), reach: .clusterWide, ofListeners: true,
+            does: "Maximum number of new connections per second. Further ones wait in the accept queue.")
         add(
             "connections.max.idle.ms", .long, "600000", .any,
             does: "Close a connection that has been idle this long. A negative value means one year, the maximum.")

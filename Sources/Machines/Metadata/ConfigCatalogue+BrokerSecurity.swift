@@ -1,4 +1,4 @@
-// Accepted so that a configuration file for Kafka can be read; a listener may have values of its own.
+// A listener may have values of its own.
 extension ConfigCatalogue {
     @_optimize(none)
     mutating func addBrokerSecurity() {
@@ -10,55 +10,66 @@ extension ConfigCatalogue {
     /// These change for one listener at a time.
     @_optimize(none)
     private mutating func addKeysAndCertificates() {
-        addLater(
+        addLines(
+            .now, reach: .perListener,
             [
-                .init(.string, "ssl.keystore.type", "JKS", "Key store format."),
-                .init(.string, "ssl.keystore.location", nil, "Key store path."),
+                .init(.string, "ssl.keystore.type", "JKS", "JKS, PKCS12 or PEM. The format is detected from the file; real JKS files are refused."),
+                .init(.string, "ssl.keystore.location", nil, "Path of the PKCS#12 or PEM key store. Reloaded when the file changes."),
                 .init(.password, "ssl.keystore.password", nil, "Key store password."),
                 .init(.password, "ssl.keystore.key", nil, "Private key in PEM format."),
                 .init(.password, "ssl.keystore.certificate.chain", nil, "Certificate chain in PEM format."),
-                .init(.password, "ssl.key.password", nil, "Private key password."),
-                .init(.string, "ssl.truststore.type", "JKS", "Trust store format."),
-                .init(.string, "ssl.truststore.location", nil, "Trust store path."),
+                .init(.password, "ssl.key.password", nil, "Password of an encrypted PEM key."),
+                .init(.string, "ssl.truststore.type", "JKS", "JKS, PKCS12 or PEM. The format is detected from the file; real JKS files are refused."),
+                .init(.string, "ssl.truststore.location", nil, "Path of the PKCS#12 or PEM trust store. Reloaded when the file changes. Unset: the system's CAs."),
                 .init(.password, "ssl.truststore.password", nil, "Trust store password."),
                 .init(.password, "ssl.truststore.certificates", nil, "Trusted certificates in PEM format."),
-            ], reach: .perListener)
+            ])
     }
 
     @_optimize(none)
     private mutating func addTLS() {
-        addLater(
+        addLines(
+            .now, reach: .perBroker, ofListeners: true,
             [
-                .init(.string, "ssl.protocol", "TLSv1.3", "Preferred TLS version."),
+                .init(.string, "ssl.protocol", "TLSv1.3", "Highest TLS version of connections to other brokers."),
                 .init(.list, "ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "Allowed TLS versions."),
-                .init(.list, "ssl.cipher.suites", "", "Allowed TLS cipher suites."),
+                .init(.list, "ssl.cipher.suites", "", "Allowed cipher suites by their Java (IANA) names, preferred first. Empty: AES-GCM and ChaCha20."),
                 .init(
                     .string, "ssl.client.auth", "none", .oneOf(["required", "requested", "none"]),
                     "Whether clients must present a certificate."),
                 .init(
-                    .string, "ssl.endpoint.identification.algorithm", "https", "Method of host name verification."),
-                .init(.string, "ssl.keymanager.algorithm", "SunX509", "Java key manager algorithm."),
-                .init(.string, "ssl.trustmanager.algorithm", "PKIX", "Java trust manager algorithm."),
-                .init(.string, "ssl.provider", nil, "Java security provider for TLS."),
-                .init(.string, "ssl.secure.random.implementation", nil, "Java random number generator for TLS."),
-                .init(.class, "ssl.engine.factory.class", nil, "Java class that creates TLS engines."),
-                .init(.class, "principal.builder.class", nil, "Java class that derives a connection's principal."),
-            ], reach: .perBroker, ofListeners: true)
-        addLater(
+                    .string, "ssl.endpoint.identification.algorithm", "https", "https verifies the host names of other brokers; an empty value does not."),
+                .init(.string, "ssl.keymanager.algorithm", "SunX509", "Only Java's standard values are accepted."),
+                .init(.string, "ssl.trustmanager.algorithm", "PKIX", "Only Java's standard values are accepted."),
+                .init(.string, "ssl.provider", nil, "Only SunJSSE is accepted; TLS is provided by OpenSSL."),
+                .init(.string, "ssl.secure.random.implementation", nil, "Must be unset on a TLS listener."),
+                .init(.class, "ssl.engine.factory.class", nil, "Only Kafka's default class is accepted."),
+            ])
+        addLines(
+            .now, ofListeners: true,
             [
                 .init(
-                    .string, "ssl.principal.mapping.rules", "DEFAULT",
-                    "Rules that map certificate subjects to user names."),
+                    .boolean, "allow.plaintext", "false",
+                    "With a listener prefix: also accept peers without TLS or SASL, while a cluster is secured by rolling restarts."),
                 .init(.boolean, "ssl.allow.dn.changes", "false", "Allow a replacement certificate to change the subject."),
                 .init(
                     .boolean, "ssl.allow.san.changes", "false",
-                    "Allow a replacement certificate to change the alternative names."),
-            ], ofListeners: true)
-        addLater([.init(.string, "security.providers", nil, "Java classes that provide security algorithms.")])
+                    "Allow a replacement certificate to drop alternative names."),
+            ])
+        add(
+            "connection.authentication.timeout.ms", .long, "10000", .atLeast(1),
+            does: "Close a connection that has not finished its TLS handshake and SASL authentication in this time.")
     }
 
     @_optimize(none)
     private mutating func addAuthorization() {
+        addLater(
+            [.init(.class, "principal.builder.class", nil, "Java class that derives a connection's principal.")],
+            reach: .perBroker, ofListeners: true)
+        addLater(
+            [.init(.string, "ssl.principal.mapping.rules", "DEFAULT", "Rules that map certificate subjects to user names.")],
+            ofListeners: true)
+        addLater([.init(.string, "security.providers", nil, "Java classes that provide security algorithms.")])
         addLater([
             .init(
                 .string, "authorizer.class.name", "",
@@ -68,6 +79,8 @@ extension ConfigCatalogue {
                 """),
             .init(.string, "super.users", "", "Principals that bypass ACLs, separated by semicolons."),
             .init(.boolean, "allow.everyone.if.no.acl.found", "false", "Allow access to resources that have no ACL."),
+        ])
+        addLines(.now, [
             .init(.password, "delegation.token.secret.key", nil, "Secret that signs delegation tokens."),
             .init(
                 .long, "delegation.token.max.lifetime.ms", "604800000", .atLeast(1),

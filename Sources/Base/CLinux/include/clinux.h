@@ -121,6 +121,8 @@ void nt_ignore_sigpipe(void);
 /// Keeps freed memory for the next allocation, also of large buffers, instead of mapping and unmapping it each time.
 void nt_keep_freed_memory(void);
 int nt_name_thread(const char *name);
+/// Makes the calling thread yield to the others, without letting them starve it. Best effort.
+void nt_lower_thread_priority(void);
 /// Joins a thread, and waits for a condition, until that time of the monotonic clock at the latest. 0, or an errno value.
 int nt_join_by(pthread_t thread, int64_t nanoseconds);
 int nt_wait_by(pthread_cond_t *changed, pthread_mutex_t *mutex, int64_t nanoseconds);

@@ -43,6 +43,7 @@ package enum PrometheusText {
         gauge(
             &text, "broker_request_memory_bytes", "Memory held by requests; limited by queued.max.request.bytes.",
             Double(process.requestBytes))
+        transport(&text, process.transport)
         requests(&text, loops.map(\.counters))
 
         let control = metrics.control
@@ -147,6 +148,32 @@ package enum PrometheusText {
         return text
     }
 
+    @_optimize(none)
+    private static func transport(_ text: inout String, _ numbers: TransportNumbers) {
+        func all(_ name: String, _ type: String, _ help: String, _ value: (ListenerTLS.Numbers) -> UInt64?) {
+            head(&text, name, type, help)
+            for listener in numbers.tls.keys.sorted() {
+                if let value = value(numbers.tls[listener]!) { text += "\(name)\(labels(["listener": listener])) \(value)\n" }
+            }
+        }
+        all("broker_tls_certificate_expiry_timestamp_seconds", "gauge", "Unix time at which a listener's certificate, or one of its issuers, expires.") {
+            $0.expiresAtMs.map { UInt64(clamping: $0 / 1000) }
+        }
+        all("broker_tls_handshakes_total", "counter", "TLS handshakes that a listener completed.") { $0.handshakes }
+        all("broker_tls_handshake_failures_total", "counter", "TLS handshakes on a listener that failed or timed out.") { $0.handshakeFailures }
+        all("broker_tls_reload_failures_total", "counter", "Changes of TLS files or settings that could not be applied.") { $0.reloadFailures }
+        head(&text, "broker_accept_throttle_seconds_total", "counter", "Time that a listener paused for max.connection.creation.rate.")
+        for (listener, milliseconds) in numbers.rates.pausedMsByListener.sorted(by: { $0.key < $1.key }) {
+            text += "broker_accept_throttle_seconds_total\(labels(["listener": listener])) \(Double(milliseconds) / 1000)\n"
+        }
+        head(
+            &text, "broker_connections_throttled_total", "counter",
+            "Connections closed for an address's connection_creation_rate. Addresses after the first \(ConnectionRates.labelsMax) count as other.")
+        for (address, count) in numbers.rates.rejectedByAddress.sorted(by: { $0.key < $1.key }) {
+            text += "broker_connections_throttled_total\(labels(["ip": address])) \(count)\n"
+        }
+    }
+
     private static func partitionNumbers(_ text: inout String, _ partitions: [PartitionNumbers]) {
         let places = partitions.map { labels(["topic": $0.id.topic, "partition": "\($0.id.partition)"]) }
         func all(_ name: String, _ help: String, _ value: (PartitionNumbers) -> Int64) {
@@ -248,6 +275,7 @@ package struct ProcessNumbers: Sendable {
     package var isReady = false
     package var metadataVersion: Int16 = 0
     package var connections = 0
+    package var transport = TransportNumbers()
     package var disks: [Disk] = []
     package var requestBytes = 0
     package var openDescriptors = 0

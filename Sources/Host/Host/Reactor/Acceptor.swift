@@ -32,6 +32,7 @@ package struct OpenListener: Sendable {
 /// The listeners, served by loop 0 or by the quorum loop, and what was refused there since it was last told.
 struct Acceptor {
     let listeners: [OpenListener]
+    var throttle = AcceptThrottle()
     /// Given up for a moment when no descriptor is left, so that the peer can be refused rather than kept
     /// waiting.
     private var spare: Int32
@@ -74,6 +75,7 @@ struct Acceptor {
     func close() {
         for listener in listeners { Glibc.close(listener.descriptor) }
         Glibc.close(spare)
+        throttle.closeHeld()
     }
 }
 
@@ -84,7 +86,8 @@ extension LoopThread {
     /// Takes what waits at a listener and deals it out to the loops.
     func accept(at position: Int) {
         guard let listener = acceptor?.listeners[position] else { return }
-        for _ in 0..<Self.burstMax {
+        var isPaused = false
+        for _ in 0..<Self.burstMax where !isPaused {
             var peer = [CChar](repeating: 0, count: 64)
             var port: UInt16 = 0
             let descriptor = nt_accept(listener.descriptor, &peer, peer.count, &port)
@@ -98,6 +101,17 @@ extension LoopThread {
             }
             let address = String(
                 decoding: peer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            switch rateVerdict(address, at: listener) {
+            case .accept: break
+            case .acceptAndPause(let milliseconds):
+                isPaused = true
+                acceptor?.throttle.pause(listenerAt: position, until: now.instant.adding(milliseconds: milliseconds))
+                _ = nt_epoll_modify(epoll, listener.descriptor, 0, Self.listenerWord | UInt64(position))
+            case .reject(let milliseconds):
+                acceptor?.refuse("connection_creation_rate")
+                acceptor?.throttle.hold(descriptor, until: now.instant.adding(milliseconds: milliseconds))
+                continue
+            }
             if let refusal = admit(address, at: listener) {
                 acceptor?.refuse(refusal.property)
                 close(descriptor)
@@ -115,6 +129,35 @@ extension LoopThread {
                     .adopt(descriptor: descriptor, listener: listener, peer: address, port: port))
             }
         }
+    }
+
+    /// Quotas of addresses do not apply to the quorum's replicas, and no rate applies to ZooKeeper's clients.
+    private func rateVerdict(_ address: String, at listener: OpenListener) -> ConnectionRates.Verdict {
+        if id == .quorum, !listener.isForReplicas { return .accept }
+        return context.rates.record(listener: listener.name, address: listener.isForReplicas ? nil : address, now: now.instant)
+    }
+
+    func resumeAccepting() {
+        for position in acceptor?.throttle.advance(to: now.instant) ?? [] {
+            _ = nt_epoll_modify(epoll, acceptor!.listeners[position].descriptor, NT_READABLE, Self.listenerWord | UInt64(position))
+        }
+    }
+
+    /// Above `max.connections`, because it was lowered or other brokers connected: closes this loop's share of the excess, least
+    /// recently used first.
+    @_optimize(none)
+    func closeExcessConnections() {
+        let excess = context.limits.excess
+        guard excess > 0, id != .quorum else { return }
+        let share = (excess + context.mailboxes.count - 1) / context.mailboxes.count
+        let candidates = connections.all.filter { $0.limits?.isProtected == false }.sorted { $0.lastActive < $1.lastActive }
+        var closed = 0
+        for connection in candidates.prefix(share) where context.limits.excess > 0 {
+            drop(connection)
+            closed += 1
+        }
+        if closed == 0 { return }
+        context.logger.warning("Closed the least recently used connections.", metadata: ["limit": "max.connections", "connections": "\(closed)"])
     }
 
     /// Where a greeting is expected, one who is still silent goes for one who comes: strangers cannot keep others out.

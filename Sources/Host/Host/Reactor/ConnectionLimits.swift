@@ -12,71 +12,95 @@ package final class ConnectionLimits: Sendable {
         package init(property: String) { self.property = property }
     }
 
+    /// How connections count in the limits of a larger whole.
+    package enum Share: Sendable {
+        /// In its total only.
+        case total
+        /// In its total and by address.
+        case all
+        /// Like `all`, but they are admitted above its total, up to its ceiling: the inter-broker listener.
+        case protected
+    }
+
     private struct State {
+        var totalMax: Int
+        var perAddressMax: Int
+        var overrides: [String: Int]
         var total = 0
         var byAddress: [String: Int] = [:]
     }
 
-    private let totalMax: Int
-    private let perAddressMax: Int
-    private let overrides: [String: Int]
+    private let ceiling: Int
     private let totalRefusal: Refusal
     private let perAddressRefusal: Refusal
     private let whole: ConnectionLimits?
-    private let state = Mutex(State())
+    private let share: Share
+    private let state: Mutex<State>
 
     /// - Parameters:
     ///   - overrides: `max.connections.per.ip.overrides`, by address.
+    ///   - ceiling: what the descriptors allow, whatever `totalMax` is.
     ///   - totalRefusal: what is said where `totalMax` is another property's; so is `perAddressRefusal`.
-    ///   - whole: limits whose total these connections count in too; what one address may have there is not
-    ///     asked.
+    ///   - whole: limits that these connections count in too.
     package init(
-        totalMax: Int = .max, perAddressMax: Int = .max, overrides: [String: Int] = [:],
+        totalMax: Int = .max, perAddressMax: Int = .max, overrides: [String: Int] = [:], ceiling: Int = .max,
         totalRefusal: Refusal = .total, perAddressRefusal: Refusal = .address,
-        within whole: ConnectionLimits? = nil
+        within whole: ConnectionLimits? = nil, share: Share = .total
     ) {
-        self.totalMax = totalMax
-        self.perAddressMax = perAddressMax
-        self.overrides = overrides
+        state = Mutex(State(totalMax: totalMax, perAddressMax: perAddressMax, overrides: overrides))
+        self.ceiling = ceiling
         self.totalRefusal = totalRefusal
         self.perAddressRefusal = perAddressRefusal
         self.whole = whole
+        self.share = share
     }
 
     package var count: Int { state.withLock { $0.total } }
+    /// How many connections there are above the total.
+    var excess: Int { state.withLock { max(0, $0.total - $0.totalMax) } }
+    var isProtected: Bool { share == .protected }
+
+    package func update(totalMax: Int, perAddressMax: Int = .max, overrides: [String: Int] = [:]) {
+        state.withLock { state in
+            state.totalMax = totalMax
+            state.perAddressMax = perAddressMax
+            state.overrides = overrides
+        }
+    }
 
     /// Counts a connection of that peer, unless it is one too many.
     package func admit(_ address: String) -> Refusal? {
         // The whole first, outside the lock: what it has counted is given back when there is no room here.
-        if let refusal = whole?.admitUnnamed() { return refusal }
-        let refusal = state.withLock { state -> Refusal? in
-            if state.total >= totalMax { return totalRefusal }
-            let count = state.byAddress[address, default: 0]
-            if count >= overrides[address] ?? perAddressMax { return perAddressRefusal }
-            state.total += 1
-            state.byAddress[address] = count + 1
-            return nil
-        }
-        if refusal != nil { whole?.releaseUnnamed() }
+        if let refusal = whole?.add(share == .total ? nil : address, isProtected: isProtected) { return refusal }
+        let refusal = add(address, isProtected: false)
+        if refusal != nil { whole?.remove(share == .total ? nil : address) }
         return refusal
     }
 
     package func release(_ address: String) {
-        state.withLock { state in
-            state.total -= 1
-            let count = state.byAddress[address, default: 1]
-            state.byAddress[address] = count == 1 ? nil : count - 1
-        }
-        whole?.releaseUnnamed()
+        remove(address)
+        whole?.remove(share == .total ? nil : address)
     }
 
-    private func admitUnnamed() -> Refusal? {
+    private func add(_ address: String?, isProtected: Bool) -> Refusal? {
         state.withLock { state in
-            if state.total >= totalMax { return totalRefusal }
+            if state.total >= min(ceiling, isProtected ? .max : state.totalMax) { return totalRefusal }
+            if let address {
+                let count = state.byAddress[address, default: 0]
+                if count >= state.overrides[address] ?? state.perAddressMax { return perAddressRefusal }
+                state.byAddress[address] = count + 1
+            }
             state.total += 1
             return nil
         }
     }
 
-    private func releaseUnnamed() { state.withLock { $0.total -= 1 } }
+    private func remove(_ address: String?) {
+        state.withLock { state in
+            state.total -= 1
+            guard let address else { return }
+            let count = state.byAddress[address, default: 1]
+            state.byAddress[address] = count == 1 ? nil : count - 1
+        }
+    }
 }

@@ -1,5 +1,6 @@
 import Loops
 import Platform
+import TLS
 import Vocabulary
 
 /// The connections that a loop is making. Confined to its loop.
@@ -27,6 +28,8 @@ struct DialTable {
         /// The lookup has not finished; any addresses are from the previous DNS answer.
         var awaitsLookup = false
         var isRefused = false
+        /// The socket is connected, and its TLS handshake is in progress.
+        var tls: TLSSession?
     }
 
     private(set) var entries: [UInt32: Entry] = [:]

@@ -23,6 +23,10 @@ package struct ReactorSettings: Sendable {
     package var lookupMs: Int64 = 30_000
     /// Nil: the system's resolver.
     package var resolver: ResolverPool?
+    /// `connection.authentication.timeout.ms`
+    package var authenticationTimeoutMs: Int64 = 10_000
+    /// By listener name, for accepting and for dialing. A listener without an entry is plaintext.
+    package var tls: [String: ListenerTLS] = [:]
 
     package init() {}
 }
@@ -40,6 +44,9 @@ final class LoopContext: Sendable {
     let pagePool: PagePool
     let workPool: WorkPool
     let resolverPool: ResolverPool
+    let handshakePool: HandshakePool
+    let rates = ConnectionRates()
+    let refusals: RefusalLog
     let logger: Logger
     let gate = StartGate()
     /// The data loops that have closed all their connections during shutdown.
@@ -67,6 +74,8 @@ final class LoopContext: Sendable {
         workPool = WorkPool { request in post(Mail(worked: request.work, to: request.loop)) }
         pagePool = PagePool()
         resolverPool = settings.resolver ?? ResolverPool(logger: logger)
+        handshakePool = HandshakePool(threads: settings.tls.isEmpty ? 0 : (settings.dataLoops + 1) / 2)
+        refusals = RefusalLog(logger)
         var pools: [ObjectIdentifier: SyncPool<SyncRequest>] = [:]
         for disk in disks { pools[ObjectIdentifier(disk)] = SyncPool(disk: disk, observe: observeSync, together: SyncRequest.targetsSynced) }
         syncPools = pools

@@ -73,6 +73,8 @@ enum HostMessage<Message: Sendable>: Sendable {
     case placed(ConnectionKey, Int)
     /// The cold range that the connection waited for is in the page cache.
     case warmed(ConnectionKey)
+    /// The pool has run a step of the connection's TLS handshake.
+    case handshakeStepped(ConnectionKey)
     /// No more requests: answer what runs, close everything by that point, and end.
     case finish(by: Instant)
 }

@@ -2,6 +2,7 @@ import CLinux
 import Glibc
 import Loops
 import Platform
+import TLS
 import Vocabulary
 
 /// Connections that this loop makes: the host's name resolved off the loop, then its addresses tried one
@@ -62,32 +63,66 @@ extension LoopThread {
         tryNextAddress(number)
     }
 
-    /// The socket of a dial is connected, or will not be.
+    /// The socket of a dial is connected, or will not be, or its TLS handshake can continue.
     @_optimize(none)
     func dialEnded(_ number: UInt32) {
         guard let entry = dials[number], case .connecting(let descriptor, let address) = entry.stage else {
             return
         }
-        let code = nt_dial_result(descriptor)
+        let code = entry.tls == nil ? nt_dial_result(descriptor) : 0
         if code != 0 {
             close(descriptor)
             dials[number]!.reason = "\(address): \(String(cString: strerror(code)))"
             dials[number]!.isRefused = code == ECONNREFUSED
             return tryNextAddress(number)
         }
+        if entry.tls == nil {
+            _ = nt_tune_connection(descriptor, 1, settings.sendBufferBytes, settings.receiveBufferBytes)
+            _ = nt_notice_dead_peer(descriptor, Self.deadPeerMs)
+        }
+        if let listener = entry.dial.tlsListener, !secure(number, descriptor, address: address, listener: listener) { return }
+        let tls = dials[number]?.tls
         dials[number] = nil
-        _ = nt_tune_connection(descriptor, 1, settings.sendBufferBytes, settings.receiveBufferBytes)
-        _ = nt_notice_dead_peer(descriptor, Self.deadPeerMs)
         guard let broker = logic.dialed(entry.dial.token, peer: address, now: now) else {
             close(descriptor)
             return
         }
         broker.isExemptFromIdle = true
+        if let tls { broker.transport = .tls(subject: tls.peerSubject) }
         let connection = insert(descriptor, broker, limits: nil, memory: nil)
+        connection.tls = tls
         if entry.awaitsLookup { dials.addUnconfirmed(number, connection.key, address: address) }
         if nt_epoll_modify(epoll, descriptor, connection.interest, connection.key.word) != 0 {
             drop(connection)
         }
+        updateInterest(connection)
+    }
+
+    /// Runs a step of a dial's TLS handshake. Brokers rarely dial, so this does not use the pool.
+    /// - Returns: whether the handshake is complete.
+    @_optimize(none)
+    private func secure(_ number: UInt32, _ descriptor: Int32, address: String, listener: String) -> Bool {
+        if dials[number]!.tls == nil, let context = settings.tls[listener]?.contexts.client {
+            let host = dials[number]!.dial.host
+            dials[number]!.tls = TLSSession(context: context, descriptor: descriptor, peerHost: host)
+            dials[number]!.due = now.instant.adding(milliseconds: settings.authenticationTimeoutMs)
+        }
+        let outcome = dials[number]!.tls?.handshake() ?? .failed("listener \(listener) has no TLS settings")
+        let reason: String
+        switch outcome {
+        case .done: return true
+        case .wantsRead, .wantsWrite:
+            let events = outcome == .wantsRead ? NT_READABLE : NT_WRITABLE
+            if nt_epoll_modify(epoll, descriptor, events, Self.dialWord | UInt64(number)) == 0 { return false }
+            reason = String(cString: strerror(errno))
+        case .closed: reason = "the peer closed the connection; check that its listener \(listener) uses TLS"
+        case .failed(let failure): reason = failure
+        }
+        close(descriptor)
+        dials[number]!.reason = "\(address): TLS handshake failed: \(reason)"
+        dials[number]!.isRefused = false
+        tryNextAddress(number)
+        return false
     }
 
     /// Gives up what takes too long, and tells the logic of what has failed.
@@ -100,7 +135,7 @@ extension LoopThread {
             }
             if case .connecting(let descriptor, let address) = entry.stage {
                 close(descriptor)
-                entry.reason = "\(address): connection timed out"
+                entry.reason = "\(address): \(entry.tls == nil ? "connection" : "TLS handshake") timed out"
                 entry.isRefused = false
                 if now.instant < entry.deadline, !entry.addresses.isEmpty {
                     dials[number] = entry
@@ -126,6 +161,7 @@ extension LoopThread {
     private func tryNextAddress(_ number: UInt32) {
         guard var entry = dials[number] else { return }
         defer { dials[number] = entry }
+        entry.tls = nil
         while !entry.addresses.isEmpty {
             let share = (entry.deadline - now.instant) / Int64(entry.addresses.count)
             let address = entry.addresses.removeFirst()

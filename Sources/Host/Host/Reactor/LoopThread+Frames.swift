@@ -61,6 +61,7 @@ extension LoopThread {
     func lookAtFrames() {
         guard now.instant >= nextLook else { return }
         nextLook = Instant(nanoseconds: now.instant.nanoseconds + settings.lookNanoseconds)
+        closeExcessConnections()
         var closed = 0
         for connection in connections.all where isOverdue(connection) {
             drop(connection)

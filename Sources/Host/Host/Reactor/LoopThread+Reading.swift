@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 import Loops
+import TLS
 import Vocabulary
 
 /// From the socket to the logic, without a copy where frames are large.
@@ -26,7 +27,8 @@ extension LoopThread {
             if got <= 0 { break }
             budget -= got
             let isShort = got < asked
-            // A short read has emptied the socket; a whole burst is enough for one turn.
+            // A short read has emptied the socket; a whole burst is enough for one turn. What a TLS session still holds
+            // is read in the next one.
             if isShort || !(isLarge || connection.expectsLarge) { break }
         }
         updateInterest(connection)
@@ -40,6 +42,13 @@ extension LoopThread {
         let room = connection.expectsLarge ? max(4, 64 - kept) : burst
         let got = receive(connection, UnsafeMutableRawBufferPointer(rebasing: shared[kept..<kept + room]))
         guard got > 0 else { return (room, got) }
+        if connection.isNew {
+            connection.isNew = false
+            if got >= 2, shared[0] == ServerHandshake.firstByte, shared[1] == 3, connection.limits != nil {
+                refuse(connection, .tlsOnPlaintextPort)
+                return (room, -1)
+            }
+        }
         process(connection, UnsafeMutableRawBufferPointer(rebasing: shared[..<(kept + got)]))
         return (room, got)
     }
@@ -64,6 +73,7 @@ extension LoopThread {
 
     /// - Returns: how many bytes came; 0 or less: none, and the connection may be gone.
     private func receive(_ connection: SocketConnection, _ room: UnsafeMutableRawBufferPointer) -> Int {
+        if let tls = connection.tls { return decrypt(connection, tls, into: room) }
         while true {
             let count = nt_receive(connection.descriptor, room.baseAddress, room.count)
             if count > 0 {
@@ -74,6 +84,17 @@ extension LoopThread {
             if count == 0 || errno != EAGAIN { drop(connection) }
             return -1
         }
+    }
+
+    private func decrypt(_ connection: SocketConnection, _ tls: TLSSession, into room: UnsafeMutableRawBufferPointer) -> Int {
+        switch tls.read(into: room) {
+        case .done(let count) where count > 0:
+            connection.lastActive = now.instant
+            return count
+        case .wantsRead, .wantsWrite: break
+        case .done, .closed, .failed: drop(connection)
+        }
+        return -1
     }
 
     /// Hands the bytes to the logic and keeps what it leaves.

@@ -3,11 +3,12 @@ import Glibc
 import Logging
 import Loops
 import Ports
+import TLS
 import Vocabulary
 
 /// From the connection's output to the socket: bytes and small file regions gathered into one send, large
 /// regions by `sendfile`, which pays from about 16 KiB up; cold regions are read into the page cache
-/// elsewhere first.
+/// elsewhere first. With TLS everything is gathered, so that records are full.
 extension LoopThread {
     private static var sendfileFrom: Int { 16 << 10 }
     private static var sendfileChunk: Int { 1 << 20 }
@@ -23,6 +24,13 @@ extension LoopThread {
 
     func send(_ connection: SocketConnection) {
         guard connection.broker.hostIndex >= 0 else { return }
+        if connection.handshake != nil {
+            if connection.broker.isClosing { drop(connection) }
+            return
+        }
+        if let tls = connection.tls, !connection.isBlocked, tls.hasUnsentOutput {
+            if written(connection, tls.flush()) == .gone { return drop(connection) }
+        }
         if connection.isBlocked || connection.isWarming { return updateInterest(connection) }
         let output = connection.broker.output
         var budget = 2 * Self.turnBytesMax
@@ -35,7 +43,9 @@ extension LoopThread {
                 break
             }
             let progress: Progress
-            if case .region(let region) = first, region.byteCount >= Self.sendfileFrom {
+            if let tls = connection.tls {
+                progress = sendEncrypted(connection, tls)
+            } else if case .region(let region) = first, region.byteCount >= Self.sendfileFrom {
                 progress = sendFile(connection, region)
             } else {
                 progress = sendGathered(connection)
@@ -49,7 +59,7 @@ extension LoopThread {
             }
             break
         }
-        if output.isEmpty {
+        if output.isEmpty, !connection.isBlocked {
             if connection.broker.isClosing { return drop(connection) }
             finishConnection(connection)
         }
@@ -104,7 +114,7 @@ extension LoopThread {
         }
     }
 
-    /// Reads a whole small region, from the page cache if it lies there.
+    /// Fills `room` from the start of the region, from the page cache if it lies there.
     private func readRegion(
         _ connection: SocketConnection, _ region: FileRegion, into room: UnsafeMutableRawBufferPointer,
         mayWait: Bool
@@ -115,7 +125,7 @@ extension LoopThread {
                     return .sent(room.count)
                 }
                 if mayWait, try disk.size(region.file) >= region.position + Int64(room.count) {
-                    return warm(connection, disk, region, room.count)
+                    return warm(connection, disk, region, min(region.byteCount, Self.sendfileChunk))
                 }
                 if !mayWait { return .waits }
             }
@@ -124,6 +134,55 @@ extension LoopThread {
             }
             return unreadable(connection, region, nil)
         } catch { return unreadable(connection, region, error) }
+    }
+
+    // MARK: - TLS
+
+    private func sendEncrypted(_ connection: SocketConnection, _ tls: TLSSession) -> Progress {
+        let output = connection.broker.output
+        let batchMax = min(scratch.count, TLSSession.writeBytesMax)
+        let batch: UnsafeRawBufferPointer
+        if case (.bytes(let bytes), let isLast)? = output.first(), isLast || bytes.count >= batchMax {
+            batch = UnsafeRawBufferPointer(rebasing: bytes.prefix(batchMax))
+        } else {
+            var used = 0
+            var failure: Progress?
+            output.forEachPiece { piece in
+                let room = scratch[used..<batchMax]
+                switch piece {
+                case .bytes(let bytes):
+                    let part = UnsafeRawBufferPointer(rebasing: bytes.prefix(room.count))
+                    UnsafeMutableRawBufferPointer(rebasing: room).copyMemory(from: part)
+                    used += part.count
+                case .region(let region):
+                    let part = UnsafeMutableRawBufferPointer(rebasing: room.prefix(region.byteCount))
+                    let progress = readRegion(connection, region, into: part, mayWait: used == 0)
+                    guard case .sent = progress else {
+                        if used == 0 || progress == .gone { failure = progress }
+                        return false
+                    }
+                    used += part.count
+                }
+                return used < batchMax
+            }
+            if let failure { return failure }
+            batch = UnsafeRawBufferPointer(rebasing: scratch[..<used])
+        }
+        let progress = written(connection, tls.write(batch))
+        // What the socket has not taken waits in the session.
+        if progress != .gone { output.consume(batch.count) }
+        return progress
+    }
+
+    private func written(_ connection: SocketConnection, _ outcome: TLSSession.Outcome) -> Progress {
+        connection.lastActive = now.instant
+        switch outcome {
+        case .done(let count): return .sent(count)
+        case .wantsWrite:
+            connection.isBlocked = true
+            return .waits
+        case .wantsRead, .closed, .failed: return .gone
+        }
     }
 
     // MARK: - Large regions

@@ -5,6 +5,7 @@ import Loops
 import Partitions
 import Platform
 import Synchronization
+import TLS
 import Vocabulary
 
 /// One data loop, or the quorum loop: a thread with its own epoll, receive buffers and connections, around the
@@ -28,6 +29,8 @@ final class LoopThread<Logic: LoopLogic> {
     var dials = DialTable()
     var now: Moment
     var sendQueue: [SocketConnection] = []
+    var bufferedInputQueue: [SocketConnection] = []
+    var authenticationDeadlines: AuthenticationDeadlines
     /// Made with the first write that the logic wants.
     var writes: WriteRing?
     var hasNoWrites = false
@@ -40,7 +43,7 @@ final class LoopThread<Logic: LoopLogic> {
     /// What epoll carries for the mailbox, for listeners and for connections being made; connections have their
     /// key there.
     private static var mailboxWord: UInt64 { 1 << 56 }
-    private static var listenerWord: UInt64 { 2 << 56 }
+    static var listenerWord: UInt64 { 2 << 56 }
     static var dialWord: UInt64 { 4 << 56 }
     static var writesWord: UInt64 { 8 << 56 }
     /// How many bytes one connection may read or send in a turn, while others wait.
@@ -59,6 +62,7 @@ final class LoopThread<Logic: LoopLogic> {
         settings = context.settings
         now = SystemClock.now()
         idle = IdleWheel(idleNanoseconds: settings.idleNanoseconds, now: now.instant)
+        authenticationDeadlines = AuthenticationDeadlines(timeoutMs: settings.authenticationTimeoutMs)
         lastTrim = now.instant
         nextLook = Instant(nanoseconds: now.instant.nanoseconds + settings.lookNanoseconds)
         shared = .allocate(byteCount: Self.sharedBytes, alignment: 4096)
@@ -92,6 +96,7 @@ final class LoopThread<Logic: LoopLogic> {
             let count = nt_epoll_wait(epoll, &events, 256, timeout)
             now = SystemClock.now()
             for index in 0..<max(0, Int(count)) { handle(events[index]) }
+            readBuffered()
             sendToQueued()
             settle()
             timeout = endTurn()
@@ -105,16 +110,19 @@ final class LoopThread<Logic: LoopLogic> {
         if event.data & Self.dialWord != 0 { return dialEnded(UInt32(truncatingIfNeeded: event.data)) }
         if event.data & Self.listenerWord != 0 { return accept(at: Int(event.data & 0xFF)) }
         guard let connection = connections[word: event.data] else { return }  // Closed earlier in this turn.
+        if let handshake = connection.handshake { return continueHandshake(connection, handshake) }
         if event.events & (NT_ERROR | NT_HANGUP | NT_PEER_CLOSED) != 0 { return drop(connection) }
         if event.events & NT_WRITABLE != 0 {
             connection.isBlocked = false
             sendAndResume(connection)
         }
-        if event.events & NT_READABLE != 0, connection.broker.hostIndex >= 0 {
-            read(connection)
-            settleConnections()
-            now = SystemClock.now()
-        }
+        if event.events & NT_READABLE != 0, connection.broker.hostIndex >= 0 { readAndSettle(connection) }
+    }
+
+    func readAndSettle(_ connection: SocketConnection) {
+        read(connection)
+        settleConnections()
+        now = SystemClock.now()
     }
 
     // MARK: - Turns
@@ -157,7 +165,7 @@ final class LoopThread<Logic: LoopLogic> {
     }
 
     /// Sends what waits; a connection that was not read because of it may be read again then.
-    private func sendAndResume(_ connection: SocketConnection) {
+    func sendAndResume(_ connection: SocketConnection) {
         send(connection)
         if connection.broker.hostIndex >= 0 { resume(connection) }
         if let target = connection.broker.targetLoop, connection.isIdle, !isFinishing { move(connection, to: target) }
@@ -176,6 +184,8 @@ final class LoopThread<Logic: LoopLogic> {
     /// - Returns: how long epoll may wait, in milliseconds.
     private func endTurn() -> Int32 {
         advanceDials()
+        closeUnauthenticated()
+        resumeAccepting()
         var wake = logic.advance(to: now)
         let wasBusy = settle()
         if id == .quorum { context.quorumRanAt.store(now.instant.nanoseconds, ordering: .releasing) }
@@ -189,8 +199,9 @@ final class LoopThread<Logic: LoopLogic> {
             pool.trim()
         }
         // What was read on while answers went out may have set timers that `wake` does not know of.
-        if !sendQueue.isEmpty || wasBusy { return 0 }
+        if !sendQueue.isEmpty || !bufferedInputQueue.isEmpty || wasBusy { return 0 }
         wake = min(wake ?? .distantFuture, idle.nextTick, dials.nextDue, nextLook)
+        wake = min(wake!, authenticationDeadlines.nextDue, acceptor?.throttle.nextDue ?? .distantFuture)
         if let finishBy { wake = min(wake!, finishBy) }
         let milliseconds = (wake! - now.instant + 999_999) / 1_000_000
         return Int32(max(0, min(milliseconds, 1000)))
@@ -210,6 +221,7 @@ final class LoopThread<Logic: LoopLogic> {
                 guard let connection = connections[key] else { continue }
                 connection.isWarming = false
                 sendAndResume(connection)
+            case .handshakeStepped(let key): handshakeStepped(key)
             case .finish(let deadline): beginToFinish(by: deadline)
             }
         }
@@ -232,6 +244,12 @@ final class LoopThread<Logic: LoopLogic> {
         if let milliseconds = listener.greetingMs {
             connection.greetBy = now.instant.adding(milliseconds: milliseconds)
         }
+        if let tls = settings.tls[listener.name] {
+            connection.handshake = ServerHandshake(descriptor: descriptor, listener: tls, isUrgent: listener.isForReplicas)
+        }
+        if connection.handshake != nil || broker.awaitsAuthentication {
+            authenticationDeadlines.add(connection.key, now: now.instant)
+        }
         if nt_epoll_add(epoll, descriptor, connection.interest, connection.key.word) != 0 { drop(connection) }
     }
 
@@ -242,17 +260,22 @@ final class LoopThread<Logic: LoopLogic> {
         connections.remove(connection)
         let moved = MovedConnection(
             descriptor: connection.descriptor, origin: logic.release(broker), peer: broker.peer,
-            peerPort: broker.peerPort, limits: connection.limits, memory: connection.memory)
+            peerPort: broker.peerPort, limits: connection.limits, memory: connection.memory,
+            transport: broker.transport, tls: connection.tls.take())
         context.mailboxes[target.index].post(.moved(moved))
     }
 
     private func adopt(_ moved: MovedConnection) {
         let broker = logic.adopt(moved.origin, peer: moved.peer, now: now)
         broker.peerPort = moved.peerPort
+        broker.transport = moved.transport
         let connection = insert(moved.descriptor, broker, limits: moved.limits, memory: moved.memory)
+        connection.tls = moved.tls
+        connection.isNew = false
         if isFinishing || nt_epoll_add(epoll, moved.descriptor, connection.interest, connection.key.word) != 0 {
             drop(connection)
         }
+        updateInterest(connection)
     }
 
     func insert(
@@ -279,17 +302,26 @@ final class LoopThread<Logic: LoopLogic> {
         connection.elsewhereBytes = 0
         account(connection, isFrameOver: true)
         connection.limits?.release(connection.broker.peer)
+        if let handshake = connection.handshake.take() {
+            _ = nt_epoll_remove(epoll, connection.descriptor)
+            return handshake.abandon()
+        }
+        if let session = connection.tls.take() { endSession(session, of: connection) }
         close(connection.descriptor)
     }
 
     /// Watches the socket for what can be done with it just now.
     func updateInterest(_ connection: SocketConnection) {
-        guard connection.broker.hostIndex >= 0 else { return }
+        guard connection.broker.hostIndex >= 0, connection.handshake == nil else { return }
         var interest: UInt32 = 0
         if connection.awaitsPlace {
             interest |= NT_PEER_CLOSED  // Of one that is read the end is read too.
         } else if connection.broker.wantsRead, finishBy == nil {
             interest |= NT_READABLE
+            if let tls = connection.tls, !connection.isQueuedToRead, tls.hasBufferedInput {
+                connection.isQueuedToRead = true
+                bufferedInputQueue.append(connection)
+            }
         }
         if connection.isBlocked { interest |= NT_WRITABLE }
         guard interest != connection.interest else { return }
@@ -326,7 +358,7 @@ final class LoopThread<Logic: LoopLogic> {
     /// While the loop finishes: closes the connection once it has had its answers.
     func finishConnection(_ connection: SocketConnection) {
         guard finishBy != nil else { return }
-        if connection.broker.output.isEmpty, !connection.broker.hasRepliesOutstanding {
+        if connection.broker.output.isEmpty, !connection.broker.hasRepliesOutstanding, !connection.hasUnsentRecords {
             drop(connection)
         } else {
             updateInterest(connection)

@@ -1,4 +1,5 @@
 import Loops
+import TLS
 
 /// An idle connection on its way from one data loop to another. It still counts against its limits.
 struct MovedConnection: Sendable {
@@ -8,4 +9,7 @@ struct MovedConnection: Sendable {
     let peerPort: UInt16
     let limits: ConnectionLimits?
     let memory: RequestMemory?
+    let transport: TransportSecurity
+    /// The sending loop keeps no reference to it.
+    nonisolated(unsafe) let tls: TLSSession?
 }

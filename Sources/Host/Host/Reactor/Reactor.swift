@@ -45,6 +45,16 @@ package final class Reactor: Sendable {
     /// Bytes that requests take in memory.
     package var requestBytes: Int { context.memory.taken }
 
+    package var connectionRates: ConnectionRates { context.rates }
+    package var refusals: RefusalLog { context.refusals }
+
+    package var transportNumbers: TransportNumbers {
+        var numbers = TransportNumbers()
+        numbers.tls = context.settings.tls.mapValues(\.numbers)
+        numbers.rates = context.rates.numbers
+        return numbers
+    }
+
     /// Both the control loop and the quorum loop have run since then.
     package var metadataLoopsRanAt: Instant {
         Instant(nanoseconds: min(context.controlRanAt.load(ordering: .acquiring), context.quorumRanAt.load(ordering: .acquiring)))
@@ -158,5 +168,6 @@ package final class Reactor: Sendable {
         return quorumThread.withLock { $0 }?.join(by: deadline) ?? true
             && context.syncPools.values.allSatisfy { $0.stop(by: deadline) }
             && context.pagePool.stop(by: deadline) && context.workPool.stop(by: deadline)
+            && context.handshakePool.stop(by: deadline)
     }
 }

@@ -1,6 +1,7 @@
 import CLinux
 import Loops
 import Ports
+import TLS
 import Vocabulary
 
 /// A connection's socket and what was read from it and not consumed yet. Confined to its loop.
@@ -12,6 +13,15 @@ final class SocketConnection {
     let limits: ConnectionLimits?
     /// Bounds what its frames take; nil: they are as long as the logic lets them be.
     let memory: RequestMemory?
+
+    /// Nil: plaintext, or the handshake is not complete.
+    var tls: TLSSession?
+    /// While set, the logic's bytes are neither read nor sent.
+    var handshake: ServerHandshake?
+    /// Nothing has been received yet.
+    var isNew = true
+    /// It is in the loop's `bufferedInputQueue`.
+    var isQueuedToRead = false
 
     /// Bytes of frames not consumed: `storage[..<keptCount]`. Nothing is kept between whole frames.
     var storage = UnsafeMutableRawBufferPointer(start: nil, count: 0)
@@ -61,8 +71,11 @@ final class SocketConnection {
     /// Open and readable, with no request, response or memory in use.
     var isIdle: Bool {
         broker.hostIndex >= 0 && broker.wantsRead && !broker.hasRepliesOutstanding && broker.output.isEmpty
-            && storage.count == 0 && takenBytes == 0
+            && storage.count == 0 && takenBytes == 0 && !broker.awaitsAuthentication && handshake == nil && !hasUnsentRecords
     }
+
+    /// Output that has left `broker.output` is encrypted, and waits for the socket.
+    var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? false }
 
     var kept: UnsafeMutableRawBufferPointer { UnsafeMutableRawBufferPointer(rebasing: storage[..<keptCount]) }
 }

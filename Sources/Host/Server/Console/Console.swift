@@ -42,6 +42,7 @@ enum Console {
         process.metadataVersion = image.clusterID == nil ? 0 : image.metadataVersion.rawValue
         process.isReady = readiness(broker, reactor, state).isReady
         process.connections = limits.count
+        process.transport = reactor.transportNumbers
         process.now = SystemClock.timestamp()
         process.requestBytes = reactor.requestBytes
         process.disks = broker.disks.map { disk in

@@ -18,15 +18,19 @@ final class HTTPLoop {
     private let mailbox: Mailbox<Message>
     private let timeouts: HTTPServer.Timeouts
     private let respond: HTTPServer.Respond
+    private let tls: (listener: ListenerTLS, refusals: RefusalLog)?
+    /// By the responder of the connection.
+    private var streams: [ObjectIdentifier: HTTPStream] = [:]
     /// In eviction order: by the time of the last complete request, or of the accept if there was none.
     private var connections: [HTTPResponder] = []
-    /// The bufferevent between `accept` and `adopt`.
-    private var accepted: OpaquePointer?
+    /// The connection between `accept` and `adopt`.
+    private var accepted: HTTPStream?
     private var lastRequestID = 0
 
     init(
-        _ descriptor: Int32, _ mailbox: Mailbox<Message>, _ timeouts: HTTPServer.Timeouts,
-        _ respond: @escaping HTTPServer.Respond
+        _ descriptor: Int32, _ mailbox: Mailbox<Message>,
+        _ tls: (listener: ListenerTLS, refusals: RefusalLog)?,
+        _ timeouts: HTTPServer.Timeouts, _ respond: @escaping HTTPServer.Respond
     ) {
         var on: Int32 = 1  // Accepted sockets inherit the option.
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
@@ -39,6 +43,7 @@ final class HTTPLoop {
         self.mailbox = mailbox
         self.timeouts = timeouts
         self.respond = respond
+        self.tls = tls
         evhttp_set_max_headers_size(http, HTTPResponder.headBytesMax)
         evhttp_set_max_body_size(http, HTTPResponder.bodyBytesMax)
         evhttp_set_allowed_methods(http, .max)  // Otherwise evhttp responds with 501 instead of our 405.
@@ -83,15 +88,17 @@ final class HTTPLoop {
     /// evhttp 2.1 reports a new connection only by requesting a bufferevent for it. `adopt` runs later in the same
     /// loop iteration, before the first read. Until then the listener is off, or it would accept its whole backlog.
     private func accept() -> OpaquePointer? {
-        accepted = bufferevent_socket_new(base, -1, Int32(BEV_OPT_CLOSE_ON_FREE.rawValue))!
-        bufferevent_incref(accepted)
+        let stream = HTTPStream(base: base, tls: tls)
+        accepted = stream
+        bufferevent_incref(stream.events)
         evconnlistener_disable(listener)
         event_base_once(base, -1, Int16(EV_TIMEOUT), { HTTPLoop.from($2).adopt() }, context, nil)
-        return accepted
+        return stream.events
     }
 
     private func adopt() {
-        guard let stream = accepted.take() else { return }
+        guard let accepted = accepted.take() else { return }
+        let stream = accepted.events
         defer { bufferevent_decref(stream) }
         evconnlistener_enable(listener)
         // Undocumented: the callback argument is the evhttp_connection, or nil if evhttp failed to set it up.
@@ -100,8 +107,11 @@ final class HTTPLoop {
         guard let connection = OpaquePointer(argument) else { return }
         precondition(evhttp_connection_get_bufferevent(connection) == stream, "Unsupported libevent version.")
         let responder = HTTPResponder(connection, timeouts) { [unowned self] closed in
+            streams.removeValue(forKey: ObjectIdentifier(closed))?.willClose()
             connections.removeAll { $0 === closed }
         }
+        accepted.attach(to: connection)
+        streams[ObjectIdentifier(responder)] = accepted
         connections.append(responder)
         if connections.count > Self.connectionsMax { connections[0].close() }
     }
@@ -113,7 +123,10 @@ final class HTTPLoop {
         let responder = connections.remove(at: index)
         connections.append(responder)
         lastRequestID += 1
-        guard let valid = responder.receive(request, id: lastRequestID) else { return }
+        guard var valid = responder.receive(request, id: lastRequestID) else { return }
+        streams[ObjectIdentifier(responder)]?.identify(&valid)
+        let authorization = evhttp_find_header(request.pointee.input_headers, "authorization")
+        valid.authorization = authorization.map { String(cString: $0) }
         respond(valid) { [mailbox, lastRequestID] answer in
             let answer = answer ?? .text(404, "Not found. Try GET /metrics, /health or /ready.")
             mailbox.post(.response(requestID: lastRequestID, answer))

@@ -11,6 +11,7 @@ package final class HTTPServer: Sendable {
         package var status: Int
         package var contentType: String
         package var body: String
+        package var headers: [(name: String, value: String)] = []
 
         package init(status: Int, contentType: String, body: String) {
             self.status = status
@@ -24,6 +25,13 @@ package final class HTTPServer: Sendable {
         package let path: String
         /// Behind the question mark, `to=3`.
         package let query: String
+        /// The client's address, without its port.
+        package var peer = ""
+        package var isTLS = false
+        /// Of the client's verified certificate, in the form of RFC 2253.
+        package var certificateSubject: String?
+        /// The value of the Authorization header: a secret.
+        package var authorization: String?
     }
 
     /// Answers a request, now or later; nil is 404.
@@ -43,10 +51,15 @@ package final class HTTPServer: Sendable {
     private let mailbox = Mailbox<HTTPLoop.Message>()
     private let hasEnded = Monitor(false)
 
-    /// - Parameter listener: the server takes ownership of it.
-    package init(_ listener: OpenListener, timeouts: Timeouts = Timeouts(), respond: @escaping Respond) {
+    /// - Parameters:
+    ///   - listener: the server takes ownership of it.
+    ///   - tls: nil for plain HTTP.
+    package init(
+        _ listener: OpenListener, tls: (listener: ListenerTLS, refusals: RefusalLog)? = nil, timeouts: Timeouts = Timeouts(),
+        respond: @escaping Respond
+    ) {
         // Created here so that its descriptors exist before the broker reports ready. Only the new thread uses it.
-        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, timeouts, respond)
+        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, respond)
         HostThread("http") { [hasEnded] in
             loop.run()
             hasEnded.withLock { $0 = true }

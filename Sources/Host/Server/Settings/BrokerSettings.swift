@@ -37,6 +37,8 @@ package struct BrokerSettings: Sendable {
     package var reactor: ReactorSettings
     /// What the loops use; endpoints follow once the listeners are open.
     package var broker: BrokerConfig
+    /// The listeners that use TLS.
+    package var tls: [TLSListenerSettings]
     /// Set by the operator, accepted, and without effect yet.
     package var withoutEffect: [String]
 
@@ -79,6 +81,7 @@ package struct BrokerSettings: Sendable {
         reactor.receiveBufferBytes = Int32(clamping: reader.int("socket.receive.buffer.bytes"))
         let memory = reader.int("queued.max.request.bytes")
         reactor.requestMemoryBytes = memory > 0 ? memory : .max
+        reactor.authenticationTimeoutMs = Int64(reader.int("connection.authentication.timeout.ms"))
         self.reactor = reactor
 
         var broker = BrokerConfig()
@@ -97,6 +100,9 @@ package struct BrokerSettings: Sendable {
             broker.security.listeners[name, default: ListenerSecurity()].securityProtocol = securityProtocol
         }
         broker.security.controllerListener = Self.first(forReplicas, of: all)?.name ?? ""
+        let listening = (all + zookeeperListeners + [httpListener].compactMap { $0 }).map(\.name)
+        let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
+        self.tls = tls
         broker.quotas = Self.quotas(reader)
         broker.diskMinFreeBytes = Int64(reader.int("log.dir.min.free.bytes"))
         broker.diskThrottleFreeBytes = Int64(reader.int("log.dir.throttle.free.bytes"))
@@ -107,8 +113,11 @@ package struct BrokerSettings: Sendable {
         self.broker = broker
         withoutEffect = properties.properties.map(\.name).filter {
             guard let definition = ConfigCatalogue.broker[$0] else { return false }
-            let isPerListener = definition.name != $0
-            return definition.effect == .later || isPerListener
+            guard definition.effect != .later else { return true }
+            guard let (listener, property) = TLSListenerSettings.split($0) else { return false }
+            if property.hasPrefix("ssl.") { return !tls.contains { $0.name.lowercased() == listener } }
+            let isApplied = ["max.connection", "sasl.", "allow.plaintext", "connections.max.reauth.ms"].contains { property.hasPrefix($0) }
+            return !isApplied || !listening.contains { $0.lowercased() == listener }
         }
 
         checkListeners(&reader, advertised: told)
@@ -135,6 +144,11 @@ package struct BrokerSettings: Sendable {
             Double(reader.int("controller.quota.window.size.seconds")) * Double(reader.int("controller.quota.window.num"))
         quotas.stopwatch = { SystemClock.instant().nanoseconds }
         return quotas
+    }
+
+    /// The client listener on which other brokers connect.
+    package var interBrokerListener: String? {
+        broker.interBrokerListener ?? advertised.first { broker.security[$0.name].securityProtocol == .plaintext }?.name
     }
 
     private static var cores: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
