@@ -1,12 +1,39 @@
-// SASL, Kerberos and OAuth: accepted as in `ConfigCatalogue+BrokerSecurity.swift`.
+// SASL and OAuth. Kerberos and JWT assertions are not supported; a broker that would need them refuses to start.
 extension ConfigCatalogue {
     @_optimize(none)
     mutating func addBrokerSasl() {
-        addLater(
+        addLines(
+            .now, reach: .perBroker, ofListeners: true,
             [
-                .init(.list, "sasl.enabled.mechanisms", "GSSAPI", "SASL mechanisms offered to clients."),
+                .init(.list, "sasl.enabled.mechanisms", "GSSAPI", "SASL mechanisms offered to clients. GSSAPI is not supported."),
                 .init(.string, "sasl.mechanism.inter.broker.protocol", "GSSAPI", "SASL mechanism between brokers."),
                 .init(.password, "sasl.jaas.config", nil, "Login modules and credentials in JAAS syntax."),
+                .init(
+                    .double, "sasl.login.refresh.window.factor", "0.8",
+                    "Fraction of a credential's lifetime after which it is refreshed."),
+                .init(.double, "sasl.login.refresh.window.jitter", "0.05", "Random jitter for credential refreshes."),
+                .init(.short, "sasl.login.refresh.min.period.seconds", "60", "Minimum time between credential refreshes."),
+                .init(
+                    .short, "sasl.login.refresh.buffer.seconds", "300",
+                    "How long before expiry a credential is refreshed."),
+            ])
+        addLines(
+            .now, ofListeners: true,
+            [
+                .init(.string, "sasl.mechanism.controller.protocol", "GSSAPI", "SASL mechanism for controller connections."),
+                .init(.class, "sasl.server.callback.handler.class", nil, "One of Kafka's own classes for SASL server callbacks."),
+                .init(.class, "sasl.client.callback.handler.class", nil, "One of Kafka's own classes for SASL client callbacks."),
+                .init(.class, "sasl.login.callback.handler.class", nil, "One of Kafka's own classes for SASL login callbacks."),
+                .init(.class, "sasl.login.class", nil, "One of Kafka's own login classes."),
+                .init(.int, "sasl.login.connect.timeout.ms", nil, "Connect timeout for the identity provider."),
+                .init(.int, "sasl.login.read.timeout.ms", nil, "Read timeout for the identity provider."),
+                .init(.long, "sasl.login.retry.backoff.ms", "100", "Initial delay between login attempts."),
+                .init(.long, "sasl.login.retry.backoff.max.ms", "10000", "Maximum delay between login attempts."),
+                .init(.int, "sasl.server.max.receive.size", "524288", "Maximum request size during authentication."),
+                .init(.long, "connections.max.reauth.ms", "0", "Time after which a client must re-authenticate."),
+            ])
+        addLater(
+            [
                 .init(.string, "sasl.kerberos.service.name", nil, "Kerberos service name of the broker."),
                 .init(.string, "sasl.kerberos.kinit.cmd", "/usr/bin/kinit", "Path of kinit."),
                 .init(
@@ -17,29 +44,7 @@ extension ConfigCatalogue {
                 .init(
                     .list, "sasl.kerberos.principal.to.local.rules", "DEFAULT",
                     "Rules that map Kerberos principals to user names."),
-                .init(
-                    .double, "sasl.login.refresh.window.factor", "0.8",
-                    "Fraction of a credential's lifetime after which it is refreshed."),
-                .init(.double, "sasl.login.refresh.window.jitter", "0.05", "Random jitter for credential refreshes."),
-                .init(.short, "sasl.login.refresh.min.period.seconds", "60", "Minimum time between credential refreshes."),
-                .init(
-                    .short, "sasl.login.refresh.buffer.seconds", "300",
-                    "How long before expiry a credential is refreshed."),
             ], reach: .perBroker, ofListeners: true)
-        addLater(
-            [
-                .init(.string, "sasl.mechanism.controller.protocol", "GSSAPI", "SASL mechanism for controller connections."),
-                .init(.class, "sasl.server.callback.handler.class", nil, "Java class for SASL server callbacks."),
-                .init(.class, "sasl.client.callback.handler.class", nil, "Java class for SASL client callbacks."),
-                .init(.class, "sasl.login.callback.handler.class", nil, "Java class for SASL login callbacks."),
-                .init(.class, "sasl.login.class", nil, "Java class that performs the SASL login."),
-                .init(.int, "sasl.login.connect.timeout.ms", nil, "Connect timeout for the identity provider."),
-                .init(.int, "sasl.login.read.timeout.ms", nil, "Read timeout for the identity provider."),
-                .init(.long, "sasl.login.retry.backoff.ms", "100", "Initial delay between login attempts."),
-                .init(.long, "sasl.login.retry.backoff.max.ms", "10000", "Maximum delay between login attempts."),
-                .init(.int, "sasl.server.max.receive.size", "524288", "Maximum request size during authentication."),
-                .init(.long, "connections.max.reauth.ms", "0", "Time after which a client must re-authenticate."),
-            ], ofListeners: true)
         addOAuth()
         addOAuthAssertions()
     }
@@ -48,7 +53,8 @@ extension ConfigCatalogue {
     private mutating func addOAuth() {
         let name = "sasl.oauthbearer"
         let package = "org.apache.kafka.common.security.oauthbearer"
-        addLater(
+        addLines(
+            .now, ofListeners: true,
             [
                 .init(.string, "\(name).token.endpoint.url", nil, "URL of the OAuth token endpoint."),
                 .init(.string, "\(name).scope", nil, "OAuth scope to request."),
@@ -63,13 +69,14 @@ extension ConfigCatalogue {
                 .init(.long, "\(name).jwks.endpoint.retry.backoff.max.ms", "10000", "Maximum delay between JWKS retries."),
                 .init(
                     .class, "\(name).jwt.retriever.class", "\(package).DefaultJwtRetriever",
-                    "Java class that fetches tokens."),
+                    "One of Kafka's own classes that fetch tokens, except JwtBearerJwtRetriever."),
                 .init(
                     .class, "\(name).jwt.validator.class", "\(package).DefaultJwtValidator",
-                    "Java class that validates tokens."),
+                    "Kafka's DefaultJwtValidator or BrokerJwtValidator."),
                 .init(.string, "\(name).client.credentials.client.id", nil, "OAuth client id."),
                 .init(.password, "\(name).client.credentials.client.secret", nil, "OAuth client secret."),
-            ], ofListeners: true)
+                .init(.boolean, "\(name).header.urlencode", "false", "URL-encode the client id, secret and scope."),
+            ])
     }
 
     @_optimize(none)

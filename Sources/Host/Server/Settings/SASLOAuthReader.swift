@@ -1,0 +1,159 @@
+import Authentication
+import Metadata
+import Platform
+import TLS
+import Vocabulary
+
+/// Reads the OAUTHBEARER settings of one listener. Listeners with equal settings share a key set or a token.
+struct SASLOAuthReader {
+    private static let keysURL: String = "sasl.oauthbearer.jwks.endpoint.url"
+    private static let tokenURL: String = "sasl.oauthbearer.token.endpoint.url"
+
+    let properties: SASLProperties
+    let entry: JAASEntry?
+
+    // MARK: - Validating clients' tokens
+
+    func validator(_ services: inout SASLServices) -> JWTValidator? {
+        let handler = properties.explicit("sasl.server.callback.handler.class")
+        if properties.explicit(Self.keysURL) != nil {
+            if handler == SASLClassNames.unsecuredValidator {
+                properties.report(
+                    Self.keysURL, "the unsecured callback handler checks no signature; remove one of the two")
+            }
+            return properties.endpoint(Self.keysURL).map { signedValidator(keysAt: $0, &services) }
+        }
+        let expectsSignatures =
+            SASLClassNames.validators.contains(handler ?? "")
+            || ["issuer", "audience"].contains {
+                properties.explicit("sasl.oauthbearer.expected.\($0)") != nil
+            }
+        guard let entry, !expectsSignatures else {
+            properties.report(Self.keysURL, "OAUTHBEARER needs the URL of the identity provider's key set")
+            return nil
+        }
+        warn(
+            "OAUTHBEARER has no key set and accepts unsigned tokens, so any client can act as any user.",
+            &services)
+        return unsecuredValidator(entry.options)
+    }
+
+    private func signedValidator(keysAt endpoint: OAuthEndpoint, _ services: inout SASLServices)
+        -> JWTValidator
+    {
+        let prefix = "sasl.oauthbearer."
+        let settings = KeySetSource.Settings(
+            endpoint: endpoint, tls: properties.providerTLS(entry),
+            refreshMs: properties.integer(prefix + "jwks.endpoint.refresh.ms") ?? 0,
+            backoff: Refresher.Backoff(
+                initialMs: properties.integer(prefix + "jwks.endpoint.retry.backoff.ms") ?? 0,
+                maximumMs: properties.integer(prefix + "jwks.endpoint.retry.backoff.max.ms") ?? 0))
+        let source = services.keySets.first { $0.settings == settings } ?? KeySetSource(settings)
+        if !services.keySets.contains(where: { $0 === source }) { services.keySets.append(source) }
+
+        var validator = JWTValidator(trust: .keys(source.keys))
+        validator.issuer = properties.explicit(prefix + "expected.issuer")
+        validator.audiences = properties.list(prefix + "expected.audience")
+        validator.clockSkewMs = (properties.integer(prefix + "clock.skew.seconds") ?? 0) * 1000
+        validator.subjectClaim = properties.text(prefix + "sub.claim.name") ?? validator.subjectClaim
+        validator.scopeClaim = properties.text(prefix + "scope.claim.name") ?? validator.scopeClaim
+        if validator.issuer == nil {
+            warn("Tokens of any issuer are accepted. Set sasl.oauthbearer.expected.issuer.", &services)
+        }
+        if validator.audiences.isEmpty {
+            warn(
+                "Only tokens without an audience are accepted. Set sasl.oauthbearer.expected.audience.",
+                &services)
+        }
+        return validator
+    }
+
+    private func unsecuredValidator(_ options: [String: String]) -> JWTValidator {
+        var validator = JWTValidator(trust: .unsecured)
+        validator.subjectClaim = options["unsecuredValidatorPrincipalClaimName"] ?? validator.subjectClaim
+        validator.scopeClaim = options["unsecuredValidatorScopeClaimName"] ?? validator.scopeClaim
+        validator.requiredScopes =
+            options["unsecuredValidatorRequiredScope"]?.exact.split(separator: " ") ?? []
+        let skew = UInt32(options["unsecuredValidatorAllowableClockSkewMs"] ?? "0")
+        if skew == nil {
+            properties.report("sasl.jaas.config", "unsecuredValidatorAllowableClockSkewMs must be 0 or more")
+        }
+        validator.clockSkewMs = Int64(skew ?? 0)
+        return validator
+    }
+
+    private func warn(_ message: String, _ services: inout SASLServices) {
+        services.warnings.append((message, "listener", properties.listener))
+    }
+
+    // MARK: - The broker's own token
+
+    func login(_ services: inout SASLServices) -> SASLLogin? {
+        for name in ["file", "private.key.file"].map({ "sasl.oauthbearer.assertion.\($0)" })
+        where properties.explicit(name) != nil {
+            properties.report(
+                name, "JWT assertions are not supported; use a client id and secret, or a token file")
+        }
+        let handler = properties.explicit("sasl.login.callback.handler.class")
+        if properties.explicit(Self.tokenURL) != nil && handler != SASLClassNames.unsecuredLogin {
+            guard let settings = properties.endpoint(Self.tokenURL).map(tokenSettings) else { return nil }
+            let source = services.tokens.first { $0.settings == settings } ?? OAuthTokenSource(settings)
+            if !services.tokens.contains(where: { $0 === source }) { services.tokens.append(source) }
+            return SASLLogin(extensions: extensions(prefixed: "extension_")) { source.token }
+        }
+        guard let entry, !SASLClassNames.logins.contains(handler ?? "") else {
+            properties.report(
+                Self.tokenURL, "the broker needs this URL to get a token for its own connections")
+            return nil
+        }
+        do {
+            let token = try UnsecuredToken(entry)
+            return SASLLogin(extensions: extensions(prefixed: "unsecuredLoginExtension_")) {
+                token.text(nowMs: SystemClock.timestamp().milliseconds)
+            }
+        } catch {
+            properties.report("sasl.jaas.config", error.description)
+            return nil
+        }
+    }
+
+    private func tokenSettings(_ endpoint: OAuthEndpoint) -> OAuthTokenSource.Settings {
+        let options = entry?.options ?? [:]
+        let credentials = "sasl.oauthbearer.client.credentials.client."
+        var settings = OAuthTokenSource.Settings(endpoint: endpoint)
+        settings.clientID = properties.explicit(credentials + "id") ?? options["clientId"] ?? ""
+        settings.clientSecret = properties.explicit(credentials + "secret") ?? options["clientSecret"] ?? ""
+        if case .remote = endpoint, settings.clientID.isEmpty || settings.clientSecret.isEmpty {
+            properties.report(
+                Self.tokenURL,
+                "the token endpoint needs \(credentials)id and \(credentials)secret, "
+                    + "or the JAAS options clientId and clientSecret")
+        }
+        settings.scope = properties.explicit("sasl.oauthbearer.scope") ?? options["scope"]
+        settings.encodesCredentials =
+            properties.text("sasl.oauthbearer.header.urlencode")?.lowercased() == "true"
+        settings.tls = properties.providerTLS(entry)
+        settings.timeoutMs =
+            (properties.integer("sasl.login.connect.timeout.ms") ?? 10_000)
+            + (properties.integer("sasl.login.read.timeout.ms") ?? 10_000)
+        settings.retryBackoffMs = properties.integer("sasl.login.retry.backoff.ms") ?? 0
+        settings.retryBackoffMaxMs = properties.integer("sasl.login.retry.backoff.max.ms") ?? 0
+        settings.refreshWindowFactor = properties.fraction("sasl.login.refresh.window.factor", in: 0.5...1)
+        settings.refreshWindowJitter = properties.fraction("sasl.login.refresh.window.jitter", in: 0...0.25)
+        settings.refreshMinPeriodMs =
+            (properties.integer("sasl.login.refresh.min.period.seconds") ?? 0) * 1000
+        settings.refreshBufferMs = (properties.integer("sasl.login.refresh.buffer.seconds") ?? 0) * 1000
+        return settings
+    }
+
+    private func extensions(prefixed prefix: String) -> [String: String] {
+        var extensions: [String: String] = [:]
+        for (name, value) in entry?.options(prefixed: prefix) ?? [:] { extensions[name.text] = value }
+        if !extensions.allSatisfy({ BearerMessage.isExtension(name: $0.key, value: $0.value) }) {
+            properties.report(
+                "sasl.jaas.config",
+                "an extension needs a name of letters other than 'auth', and a printable value")
+        }
+        return extensions
+    }
+}
