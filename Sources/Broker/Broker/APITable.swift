@@ -6,6 +6,7 @@ import Loops
 import Partitions
 import Quorum
 package import Requests
+import SecurityAPIs
 import TransactionAPIs
 import Upkeep
 
@@ -74,6 +75,18 @@ package enum APITable {
             .control { ElectLeadersHandler(loop: $0.loop, controller: $0.controller) },
             .control { UnregisterBrokerHandler(loop: $0.loop, controller: $0.controller) },
             .control { UpdateFeaturesHandler(controller: $0.controller) },
+
+            .control { DescribeAclsHandler(loop: $0.loop) },
+            .control { CreateAclsHandler(loop: $0.loop, controller: $0.controller) },
+            .control { DeleteAclsHandler(loop: $0.loop, controller: $0.controller) },
+            .control { DescribeClientQuotasHandler(loop: $0.loop) },
+            .control { AlterClientQuotasHandler(loop: $0.loop, controller: $0.controller) },
+            .control { DescribeUserScramCredentialsHandler(loop: $0.loop) },
+            .control { AlterUserScramCredentialsHandler(loop: $0.loop, controller: $0.controller) },
+            .control { CreateDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
+            .control { RenewDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
+            .control { ExpireDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
+            .control { DescribeDelegationTokenHandler(loop: $0.loop, controller: $0.controller) },
 
             .quorum { DescribeQuorumHandler(quorum: $0) },
             .quorum { AddRaftVoterHandler(quorum: $0) },

@@ -1,5 +1,6 @@
 import Consensus
 import Coordination
+import Cryptography
 import HashTreeCollections
 import Loops
 import Metadata
@@ -58,14 +59,13 @@ package final class Membership {
     private var telling: (sessions: [Int64], since: Instant)?
     /// A leader that led then knows of every client that this broker had heard from until then.
     private(set) var vouchedAt: Instant
-    private var chance: SeededGenerator
 
     /// For so long without an answer of the leader's nothing is to be hoped for. Longer than an election takes.
     package static let unheardMaxMs: Int64 = 3000
 
     init(
         _ config: BrokerConfig, _ state: ClusterState, _ replica: LogReplica, _ office: Office, _ questions: LeaderQuestions,
-        _ shared: QuorumShared, chance: SeededGenerator, turn: LoopTurn
+        _ shared: QuorumShared, turn: LoopTurn
     ) {
         self.config = config
         self.state = state
@@ -73,7 +73,6 @@ package final class Membership {
         self.office = office
         self.questions = questions
         self.shared = shared
-        self.chance = chance
         self.turn = turn
         correction = VoterCorrection(on: replica.log.disk)
         nextHeard = turn.now.instant
@@ -117,7 +116,9 @@ package final class Membership {
             turn.log(.warning, "This broker's session ended; rejoining the cluster.")
         }
         standing = .asked
-        let password = SessionPassword(high: chance.next(), low: chance.next())
+        guard let password = SessionPassword(config.security.entropy.bytes(16)) else {
+            invariantFailed("a session password has 16 bytes")
+        }
         let ask = JoinAsk(broker, password: password, timeoutMs: Int32(config.quorum.brokerSessionMs))
         questions.ask(.join(ask), for: .membership(.join))
     }

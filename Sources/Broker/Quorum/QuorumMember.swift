@@ -55,7 +55,7 @@ package final class QuorumMember {
         links = PeerLinks(me, clusterID: clusterID, config, chance: self.chance.split(), turn: turn)
         questions = LeaderQuestions(office, replica, links, state, firstID: self.chance.next(), turn: turn)
         membership = Membership(
-            config, state, replica, office, questions, broker.quorum, chance: self.chance.split(), turn: turn)
+            config, state, replica, office, questions, broker.quorum, turn: turn)
         links.aim(at: replica.voters, leader: nil)
     }
 

@@ -34,7 +34,9 @@ package struct QuotaEntity: Hashable, Comparable, Sendable, CustomStringConverti
             case "user", "client-id", "ip":
                 throw MetadataError(
                     .invalidRequest, "Invalid client quota entity, duplicate entity entry \(type)")
-            default: throw MetadataError(.invalidRequest, "Unhandled client quota entity type: \(type)")
+            default:
+                throw MetadataError(
+                    .invalidRequest, "Unhandled client quota entity type: \(SecurityLimits.shortened(type))")
             }
         }
     }
@@ -122,8 +124,14 @@ package struct ClientQuotas: Equatable, Sendable {
     package var count: Int { entries.count }
 
     /// Sorted by entity.
-    package var all: [(entity: QuotaEntity, values: QuotaValues)] {
-        entries.values.sorted { $0.entity < $1.entity }.map { ($0.entity, $0.values) }
+    package var all: [(entity: QuotaEntity, values: QuotaValues)] { matching { _ in true } }
+
+    /// Sorted by entity.
+    package func matching(_ isIncluded: (QuotaEntity) -> Bool) -> [(entity: QuotaEntity, values: QuotaValues)]
+    {
+        entries.values.filter { isIncluded($0.entity) }.sorted { $0.entity < $1.entity }.map {
+            ($0.entity, $0.values)
+        }
     }
 
     /// The quotas of exactly this entity, without fallback to a default. Any spelling of an address matches.

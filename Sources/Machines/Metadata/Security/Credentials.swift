@@ -1,5 +1,5 @@
 import HashTreeCollections
-import Vocabulary
+package import Vocabulary
 
 /// What a server keeps of a SCRAM password (RFC 5802, section 3).
 ///
@@ -63,10 +63,8 @@ package struct DelegationToken: Hashable, Sendable {
         self.maxAtMs = maxAtMs
     }
 
-    /// Whether the principal is the owner, the requester or a renewer.
-    package func isManaged(by principal: String) -> Bool {
-        ([owner, requester] + renewers).contains { $0.exact == principal.exact }
-    }
+    /// These see the token without an ACL.
+    package var principals: [ExactText] { ([owner, requester] + renewers).map(\.exact) }
 }
 
 /// The SCRAM credentials and delegation tokens of the cluster. A persistent value.
@@ -82,6 +80,9 @@ package struct Credentials: Hashable, Sendable {
 
     package var userCount: Int { users.count }
     package var tokenCount: Int { tokensByID.count }
+
+    /// Sorted.
+    package var userNames: [String] { users.keys.sorted().map(\.text) }
 
     /// Sorted by user, then by mechanism.
     package var allScram: [ScramUserCredential] { users.sorted { $0.key < $1.key }.flatMap(\.value) }

@@ -118,13 +118,15 @@ struct SecurityController {
         var seen: Set<ExactText> = []
         for setting in change.settings {
             guard seen.insert(setting.key.exact).inserted else {
-                throw MetadataError(.invalidRequest, "Duplicate quota key \(setting.key)")
+                throw MetadataError(
+                    .invalidRequest, "Duplicate quota key \(SecurityLimits.shortened(setting.key))")
             }
             guard let key = QuotaKey(rawValue: setting.key),
                 (key == .connectionCreationRate) == (entity.ip != .any)
             else {
                 if setting.value == nil { continue }
-                throw MetadataError(.invalidRequest, "Invalid configuration key \(setting.key)")
+                throw MetadataError(
+                    .invalidRequest, "Invalid configuration key \(SecurityLimits.shortened(setting.key))")
             }
             if let value = setting.value { try check(value, of: key) }
             if current?[key] != setting.value {

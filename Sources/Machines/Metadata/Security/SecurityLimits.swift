@@ -29,6 +29,12 @@ package enum SecurityLimits {
         )
     }
 
+    /// For quoting a client's text in an error message, which must fit a protocol string.
+    package static func shortened(_ text: String) -> String {
+        text.utf8.count > nameBytes
+            ? String(decoding: text.utf8.prefix(nameBytes), as: UTF8.self) + "..." : text
+    }
+
     static func checkLength(of text: String, _ what: String, _ code: ErrorCode = .invalidRequest)
         throws(MetadataError)
     {
