@@ -116,7 +116,8 @@ struct AccessControlTests {
             [ACLEntry(.all, Identity(scheme: "digest", id: "bob:"))],
             [ACLEntry(.all, Identity(scheme: "ip", id: "300.1.1.1"))],
             [ACLEntry(.all, Identity(scheme: "", id: ""))],
-            [ACLEntry(.all, Identity(scheme: "sasl", id: "x"))],
+            [ACLEntry(.all, Identity(scheme: "sasl", id: ""))],
+            [ACLEntry(.all, Identity(scheme: "x509", id: "no subject"))],
             [ACLEntry(.all, .anyone), ACLEntry(.all, Identity(scheme: "ip", id: ""))],
         ] as [ACL])
     mutating func `a list that says nothing sensible is refused`(list: ACL) throws {
@@ -125,7 +126,6 @@ struct AccessControlTests {
     }
 
     @Test mutating func `a scheme that somebody brings identities for is taken`() throws {
-        station.coordination.config.moreSchemes = ["sasl"]
         let kerberos = Identity(scheme: "sasl", id: "bob@REALM")
         try station.create("/a", "x", acl: [ACLEntry(.all, kerberos)], by: nobody)
         #expect(throws: CoordinationError.noAuth) { try station.get("/a", by: bob) }

@@ -25,7 +25,7 @@ package final class QuorumLoop {
         turn = LoopTurn(now: now)
         settings = broker.config.zookeeper
         member = try QuorumMember.start(broker, directory, seed: chance.next(), turn: turn)
-        znodes = ZnodeServer(member, chance: chance, turn: turn)
+        znodes = ZnodeServer(member, broker: broker, turn: turn)
         handlers = APITable.handlers(for: member, turn: turn)
     }
 

@@ -45,6 +45,7 @@ package struct ZooKeeperSettings: Sendable, Equatable {
     /// `zookeeper.DigestAuthenticationProvider.superDigest`: `super:` and the base64 SHA-1 of `super:password`. Who knows the
     /// password may do everything. Never shown.
     package var superDigest: String?
+    package var security = ZooKeeperSecurity()
 
     package init() {}
 

@@ -15,8 +15,10 @@ struct ServerReport {
     private let state: ClusterState
     private let quorum: QuorumFigures
     private let now: Moment
+    private let asker: ZooKeeperConnection
 
-    init(of server: ZnodeServer) {
+    init(of server: ZnodeServer, for asker: ZooKeeperConnection) {
+        self.asker = asker
         self.server = server
         clients = server.clients
         watches = server.watches
@@ -31,8 +33,15 @@ struct ServerReport {
 
     func answer(to word: FourLetterWord) -> String {
         let isOffered = settings.commands.contains(word.rawValue) || word == .isro && settings.isReadOnlyModeEnabled
-        return isOffered ? answer(word) : "\(word) is not executed because it is not in the whitelist.\n"
+        guard isOffered else { return "\(word) is not executed because it is not in the whitelist.\n" }
+        guard server.clusterAccess.admits(word, from: asker) else {
+            return "\(word) is not executed because it needs a client certificate with permission on the cluster.\n"
+        }
+        return answer(word)
     }
+
+    /// Clients and monitors depend on `envi` and `mntr`, so these leave out what the asker may not know.
+    private var showsCluster: Bool { server.clusterAccess.allows(.describe, asker) }
 
     private func answer(_ word: FourLetterWord) -> String {
         switch word {
@@ -175,9 +184,9 @@ struct ServerReport {
         """
         Environment:
         zookeeper.version=\(Self.zooKeeperVersion), built on needletail
-        host.name=\(Escape.terminal(server.quorum.config.endpoints.first?.host ?? ""))
+        host.name=\(Escape.terminal(showsCluster ? server.quorum.config.endpoints.first?.host ?? "" : ""))
         os.name=Linux
-        user.dir=\(Escape.terminal(quorum.directory))
+        user.dir=\(Escape.terminal(showsCluster ? quorum.directory : ""))
 
         """
     }
@@ -200,7 +209,7 @@ struct ServerReport {
             ("zk_approximate_data_size", "\(state.coordination.tree.dataBytes)"),
             ("zk_uptime", "\(now.timestamp.milliseconds - server.started.milliseconds)"),
         ]
-        if quorum.isLeader {
+        if quorum.isLeader, showsCluster {
             rows += [
                 ("zk_learners", "\(quorum.followers + quorum.observers)"),
                 ("zk_synced_followers", "\(quorum.followers)"),

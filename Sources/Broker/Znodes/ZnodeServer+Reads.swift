@@ -168,6 +168,7 @@ extension ZnodeServer {
         guard let kind = WatcherEvent.Kind(rawValue: event.kind.rawValue) else {
             invariantFailed("watch event \(event.kind) has no wire code")
         }
+        guard clusterAccess.maySeeEvents(at: event.path, client) else { return }
         if Canary.losesEvents.isChosen, zxid % 8 == 0 { return }
         if client.connection.output.byteCount > 2 * settings.answerBytesMax {
             return drop(client, "the client reads its watch events too slowly")

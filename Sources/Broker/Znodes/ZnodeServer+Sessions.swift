@@ -1,5 +1,6 @@
 import Consensus
 import Coordination
+import Cryptography
 import HashTreeCollections
 import Loops
 import Quorum
@@ -31,12 +32,16 @@ extension ZnodeServer {
                 max(timeout, settings.sessionTimeoutMinMs), settings.sessionTimeoutMaxMs))
         // The time it would wait here in vain is missing where it could be served.
         guard isVouched(client) else { return drop(client, "the quorum leader is unreachable") }
+        if clusterAccess.isBrokerSession(request.sessionID) {
+            authenticator.logFailure(client, reason: "The client tried to take over a broker's session.")
+            return opened(client, request, .coordination(.failure(.sessionExpired)))
+        }
         client.state = .opening(request)
         client.askedForSessionAt = turn.now.instant
         client.connection.isPaused = true  // What it sends behind is read once the session is open.
         let command: CoordinationCommand
         if request.sessionID == 0 {
-            let password = SessionPassword(high: chance.next(), low: chance.next())
+            let password = SessionPassword(quorum.config.security.entropy.bytes(16))!
             command = .createSession(timeoutMs: client.timeoutMs, password: password, broker: quorum.config.nodeID)
         } else {
             command = .moveSession(
@@ -137,30 +142,36 @@ extension ZnodeServer {
                 return drop(client, "the client authenticated with too many identities")
             }
             if let superDigest = settings.superDigest, digest.exact == superDigest.exact {
-                add(.superuser, to: client)
+                client.add(.superuser)
             }
-            add(Identity(scheme: "digest", id: digest), to: client)
+            client.add(Identity(scheme: "digest", id: digest))
+            authenticator.checkRequirement(client)
         case "ip": break
+        case Identity.x509Scheme where client.identities.contains(where: { $0.scheme == Identity.x509Scheme }): break
         default:
-            turn.log(
-                .info, "A ZooKeeper client failed to authenticate.",
-                [("peer", client.connection.peer), ("scheme", auth.scheme)])
+            let reason =
+                auth.scheme == Identity.x509Scheme
+                ? "The client has no certificate." : "An auth request must have the scheme digest, ip or x509."
+            authenticator.logFailure(client, reason: reason, scheme: auth.scheme)
             reply(client, xid: xid, .failure(.authFailed))
             return finish(client)
         }
         reply(client, xid: xid, .done)
     }
 
+    func authenticate(_ client: ZooKeeperConnection, token: [UInt8], xid: Int32) {
+        let answer = authenticator.step(client, token: token)
+        if answer.code == .ok { return take(.sasl(token: nil), xid: xid, isAsked: false, client, reply: answer) }
+        reply(client, xid: xid, answer)
+        finish(client)
+    }
+
     /// Of all identities of one client: they go to the leader with each of its writes.
     private static let identityBytesMax = 8 << 10
-
-    private func add(_ identity: Identity, to client: ZooKeeperConnection) {
-        if !client.identities.contains(identity) { client.identities.append(identity) }
-    }
 
     /// `user:base64(sha1(user:password))`, as ZooKeeper's digest scheme has it.
     static func digest(_ auth: [UInt8]) -> String {
         let user = auth.prefix { $0 != UInt8(ascii: ":") }
-        return String(decoding: user, as: UTF8.self) + ":" + base64(sha1(auth))
+        return String(decoding: user, as: UTF8.self) + ":" + Base64.encode(sha1(auth))
     }
 }

@@ -2,7 +2,7 @@ import Consensus
 import Coordination
 package import Loops
 package import Quorum
-package import Vocabulary
+import Vocabulary
 import Wire
 import ZooKeeper
 
@@ -22,13 +22,14 @@ package final class ZnodeServer {
     var leaderlessSince: Instant?
     /// Clients may be there who are only read for.
     var hasReadOnly = false
-    /// Sessions' passwords come from it.
-    var chance: SeededGenerator
+    let authenticator: ZnodeAuthenticator
+    let clusterAccess: ClusterAccess
 
-    package init(_ quorum: QuorumMember, chance: SeededGenerator, turn: LoopTurn) {
+    package init(_ quorum: QuorumMember, broker: Broker, turn: LoopTurn) {
         self.quorum = quorum
         self.turn = turn
-        self.chance = chance
+        authenticator = ZnodeAuthenticator(quorum.config, turn: turn)
+        clusterAccess = ClusterAccess(quorum, broker: broker, turn: turn)
         settings = quorum.config.zookeeper
         clients = ZnodeClients(settings)
         started = turn.now.timestamp
@@ -38,6 +39,7 @@ package final class ZnodeServer {
     package func open(_ connection: BrokerConnection) {
         let client = ZooKeeperConnection(connection, now: turn.now)
         if settings.skipsACLs { client.identities.append(.superuser) }
+        authenticator.checkRequirement(client)
         clients.add(client)
     }
 
@@ -70,17 +72,23 @@ package final class ZnodeServer {
     /// - Returns: how many bytes are done with: whole frames.
     package func received(_ connection: BrokerConnection, _ bytes: UnsafeRawBufferPointer) -> Int {
         guard let client = clients[connection.id] else { return bytes.count }
+        if case .greeting = client.state { authenticator.readCertificate(client) }
         var consumed = 0
         while bytes.count - consumed >= 4, connection.wantsRead, !connection.isClosed {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[consumed...])
             if case .greeting = client.state, let word = FourLetterWord(rest) {
-                Array(ServerReport(of: self).answer(to: word).utf8).withUnsafeBytes { connection.output.append($0) }
+                Array(ServerReport(of: self, for: client).answer(to: word).utf8).withUnsafeBytes { connection.output.append($0) }
                 finish(client)
                 return bytes.count
             }
             let length = Int(Int32(bigEndian: rest.loadUnaligned(as: Int32.self)))
             guard length >= 0, length <= settings.frameBytesMax else {
                 drop(client, "invalid request size \(length); the limit is zookeeper.jute.maxbuffer")
+                break
+            }
+            if connection.awaitsAuthentication, length > ZnodeAuthenticator.unauthenticatedFrameBytesMax {
+                authenticator.logFailure(client, reason: "The client sent a request of \(length) bytes before it authenticated.")
+                finish(client)
                 break
             }
             guard rest.count - 4 >= length else { break }
@@ -136,6 +144,13 @@ package final class ZnodeServer {
         switch request {
         case .ping: return reply(client, xid: Xid.ping, .done)
         case .auth(let auth): return authenticate(client, auth, xid: xid)
+        case .sasl(let token) where authenticator.offersSASL: return authenticate(client, token: token ?? [], xid: xid)
+        case _ where client.connection.awaitsAuthentication:
+            authenticator.logFailure(client, reason: "The client sent \(request.opCode) before it authenticated.")
+            reply(client, xid: xid, .failure(.sessionClosedRequireSaslAuth))
+            return finish(client)
+        case _ where !clusterAccess.admits(request, from: client):
+            return take(request, xid: xid, isAsked: false, client, reply: .failure(.noAuth))
         case .sasl, .deleteContainer:
             reply(client, xid: xid, .failure(.unimplemented))
             return finish(client)

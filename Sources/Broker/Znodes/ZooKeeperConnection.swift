@@ -1,3 +1,4 @@
+import Authentication
 import Coordination
 import Loops
 import Quorum
@@ -53,6 +54,10 @@ package final class ZooKeeperConnection {
     var seenZxid: Int64 = 0
     /// What it has shown to be: its address, and whom it proved.
     var identities: [Identity]
+    /// For Kafka's ACLs: its SASL user, or else its certificate's mapped subject.
+    var principal: Principal?
+    /// Set by its first SASL request.
+    var exchange: DigestMD5Server?
     /// Served without a quorum; writes are refused.
     var isReadOnly = false
     var statistics = ClientStatistics()
@@ -87,6 +92,10 @@ package final class ZooKeeperConnection {
     }
     /// What comes now must not take effect before a read has been answered.
     var isReadWaiting: Bool { readsWaiting > 0 }
+
+    func add(_ identity: Identity) {
+        if !identities.contains(identity) { identities.append(identity) }
+    }
 
     func takeID() -> UInt64 {
         defer { nextSlot += 1 }

@@ -1,3 +1,5 @@
+import Authentication
+import Cryptography
 import Vocabulary
 import Wire
 import ZooKeeper
@@ -40,9 +42,36 @@ extension ZooKeeperClient {
         guard response.timeoutMs > 0 else { return end(.sessionExpired) }
         session = Session(id: response.sessionID, password: response.password, timeoutMs: response.timeoutMs)
         connection!.phase = .ready
+        connection!.isReadOnly = response.isReadOnly ?? false
+        guard let (user, password) = settings.sasl else { return beginRequests() }
+        connection!.login = DigestMD5Client(.zooKeeper, user: user, password: password, entropy: settings.entropy)
+        send(.sasl(token: []), token: nil)
+    }
+
+    /// Handles the server's reply to one of the client's own SASL requests.
+    mutating func continueLogin(_ reply: ZooKeeperReply) {
+        guard case .token(let challenge?) = reply else {
+            return failAuthentication(
+                reply.code == .unimplemented ? "The server does not offer SASL." : "The server refused the user or the password.")
+        }
+        do throws(SASLFailure) {
+            if let response = try connection?.login?.step(challenge) { return send(.sasl(token: response), token: nil) }
+            connection?.login = nil
+            beginRequests()
+        } catch {
+            failAuthentication(error.reason)
+        }
+    }
+
+    mutating func failAuthentication(_ reason: String) {
+        authenticationFailure = reason
+        end(.authFailed)
+    }
+
+    private mutating func beginRequests() {
         failedInARow = 0
         unreachable = nil
-        change(.connected(isReadOnly: response.isReadOnly ?? false))
+        change(.connected(isReadOnly: connection?.isReadOnly ?? false))
         for identity in settings.identities { send(.auth(identity), xid: Xid.auth, token: nil) }
         for request in watches.requests(relativeZxid: lastZxid) {
             send(.setWatches(request), xid: Xid.setWatches, token: nil)

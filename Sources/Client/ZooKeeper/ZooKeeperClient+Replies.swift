@@ -16,6 +16,13 @@ extension ZooKeeperClient {
             if header.zxid > 0 { lastZxid = max(lastZxid, header.zxid) }
             if let watch = request.watch { watches.answered(watch, code: header.code) }
             if request.opCode == .auth, header.code != .ok { return end(.authFailed) }
+            if request.opCode == .sasl, connection?.login != nil {
+                return continueLogin(try ZooKeeperReply(frame, &at, to: .sasl, code: header.code))
+            }
+            if header.code == .sessionClosedRequireSaslAuth, request.opCode != .closeSession {
+                if let token = request.token { outputs.append(.replied(token: token, .failure(.authFailed))) }
+                return failAuthentication("The server requires authentication.")
+            }
             if request.opCode == .closeSession { return end(.ok) }
             guard let token = request.token else { return }
             let reply = try ZooKeeperReply(frame, &at, to: request.opCode, code: header.code)

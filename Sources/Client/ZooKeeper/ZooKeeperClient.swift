@@ -1,3 +1,5 @@
+import Authentication
+package import Cryptography
 package import Vocabulary
 import Wire
 package import ZooKeeper
@@ -31,6 +33,9 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
         package var acceptsReadOnly = false
         /// Identities that every connection is given.
         package var identities: [AuthRequest] = []
+        /// Every connection logs in with SASL DIGEST-MD5 before it sends requests.
+        package var sasl: (user: String, password: String)?
+        package var entropy: Entropy = .system
         /// Decides in what order servers are tried.
         package var seed: UInt64 = 0
 
@@ -56,6 +61,9 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
         let link: LinkID
         var startedAt: Instant
         var phase = Phase.opening
+        /// Set while the SASL exchange is in progress. Requests are queued until then.
+        var login: DigestMD5Client?
+        var isReadOnly = false
         var heardAt: Instant
         var sentAt: Instant
     }
@@ -76,6 +84,8 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
     package internal(set) var lastZxid: Int64 = 0
     /// Why the last attempt to connect came to nothing; nil once one succeeds.
     package internal(set) var unreachable: String?
+    /// Why the session ended with AUTHFAILED.
+    package internal(set) var authenticationFailure: String?
     var connection: Connection?
     var waiting: [Waiting] = []
     var answered = 0  // How many at the front of `waiting` are done; cut off now and then.
@@ -105,7 +115,7 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
         lastToken += 1
         if case .ended(let code) = state {
             outputs.append(.replied(token: lastToken, .failure(code == .ok ? .sessionExpired : code)))
-        } else if connection?.phase == .ready {
+        } else if connection?.phase == .ready, connection?.login == nil {
             send(request, token: lastToken)
         } else {
             queued.append((lastToken, request))
@@ -115,7 +125,7 @@ package struct ZooKeeperClient: ClientMachine, Sendable {
 
     /// Ends the session, and with it its ephemeral nodes; `flush` or a `woke` must follow.
     package mutating func close() {
-        if connection?.phase == .ready { return send(.closeSession, token: nil) }
+        if connection?.phase == .ready, connection?.login == nil { return send(.closeSession, token: nil) }
         end(.ok)
     }
 

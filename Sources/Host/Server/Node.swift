@@ -71,7 +71,8 @@ package final class Node: Sendable {
         httpListener = open.http
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
-        http = open.ofHTTP.map { HTTPServer($0, tls: https, respond: Console.routes(broker, reactor, limits, state)) }
+        let access = HTTPAccess(broker, clientListeners: settings.listeners.map(\.name), logger: logger)
+        http = open.ofHTTP.map { HTTPServer($0, tls: https, respond: Console.routes(broker, reactor, limits, state, access: access)) }
         self.settings = settings
         self.broker = broker
         listeners = open.clients

@@ -15,6 +15,9 @@ package struct Identity: Hashable, Sendable {
     package static let caller = Identity(scheme: "auth", id: "")
     /// A caller to whom no list applies.
     package static let superuser = Identity(scheme: "super", id: "")
+    /// The schemes of a user who logged in with SASL, and of a client certificate's subject.
+    package static let saslScheme = "sasl"
+    package static let x509Scheme = "x509"
 
     package static func == (a: Identity, b: Identity) -> Bool {
         ExactText(a.scheme) == ExactText(b.scheme) && ExactText(a.id) == ExactText(b.id)

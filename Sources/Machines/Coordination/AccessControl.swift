@@ -87,6 +87,7 @@ struct AccessControl: Sendable {
             identity.id.exact.split(separator: ":", omittingEmptySubsequences: false).count == 2
                 && identity.id.utf8.last != UInt8(ascii: ":")
         case "ip": IPPrefix(identity.id) != nil
+        case Identity.x509Scheme where !identity.id.utf8.contains(UInt8(ascii: "=")): false
         default: moreSchemes.contains(identity.scheme) && !identity.id.isEmpty
         }
     }

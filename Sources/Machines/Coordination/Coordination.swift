@@ -11,7 +11,7 @@ package struct CoordinationConfig: Sendable {
     /// ZooKeeper's `enforceQuota`: hard limits refuse writes. Soft ones never do.
     package var enforcesQuotas = true
     /// Schemes of access lists beside `world`, `auth`, `digest` and `ip` for which somebody brings identities.
-    package var moreSchemes: Set<String> = []
+    package var moreSchemes: Set<String> = [Identity.saslScheme, Identity.x509Scheme]
 
     package init() {}
 }

@@ -45,6 +45,9 @@ extension ConfigCatalogue {
                     .list, "sasl.kerberos.principal.to.local.rules", "DEFAULT",
                     "Rules that map Kerberos principals to user names."),
             ], reach: .perBroker, ofListeners: true)
+        add(
+            "http.metrics.allow.anonymous", .boolean, "false", .any, .medium,
+            does: "Serve /metrics, which names topics, without credentials despite an authorizer. Needletail only.")
         addOAuth()
         addOAuthAssertions()
     }

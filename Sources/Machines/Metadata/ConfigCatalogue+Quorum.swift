@@ -163,5 +163,24 @@ extension ConfigCatalogue {
         add(
             "zookeeper.DigestAuthenticationProvider.superDigest", .password, nil, .any, .low,
             does: "Superuser that bypasses ACLs, as super:DIGEST. DIGEST is the base64 SHA-1 of super:PASSWORD.")
+        add(
+            "zookeeper.sasl.jaas.config", .password, nil, .any, .medium,
+            does: "SASL users of the ZooKeeper port, as a JAAS entry for DigestLoginModule. Needletail only.")
+        add(
+            "zookeeper.sessionRequireClientSASLAuth", .boolean, "false", .any, .medium,
+            does: "Require ZooKeeper clients to authenticate with SASL.")
+        add(
+            "zookeeper.enforce.auth.enabled", .boolean, "false", .any, .medium,
+            does: "Require ZooKeeper clients to authenticate with one of zookeeper.enforce.auth.schemes.")
+        add(
+            "zookeeper.enforce.auth.schemes", .list, "", .listOf(["sasl", "x509", "digest", "ip"]), .medium,
+            does: "Schemes that satisfy zookeeper.enforce.auth.enabled. Any client can satisfy digest and ip.")
+        add(
+            "zookeeper.allowSaslFailedClients", .boolean, "false", .any, .low,
+            does: "Keep the connection of a client whose SASL login failed, unless SASL is required.")
+        add("zookeeper.superUser", .list, "", .any, .low, does: "SASL users that bypass znode ACLs.")
+        add(
+            "zookeeper.X509AuthenticationProvider.superUser", .string, nil, .any, .low,
+            does: "Certificate subject that bypasses znode ACLs.")
     }
 }

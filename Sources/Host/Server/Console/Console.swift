@@ -14,12 +14,22 @@ enum Console {
     /// More would be too much for whoever collects the numbers.
     private static let partitionsMax = 10_000
 
-    static func routes(_ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState) -> HTTPServer.Respond {
+    static func routes(
+        _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState, access: HTTPAccess
+    ) -> HTTPServer.Respond {
         { request, answer in
-            if request.isPost { return wish(request, broker, reactor, answer) }
+            switch access.decide(request) {
+            case .refused(let refusal): return answer(refusal)
+            case .allowed(let principal) where request.isPost:
+                return wish(request, broker, reactor) { result in
+                    if let result { access.logChange(request, by: principal, status: result.status) }
+                    answer(result)
+                }
+            case .allowed: break
+            }
             switch request.path {
             case "/metrics": answer(metrics(broker, reactor, limits, state))
-            case "/health": answer(health(broker, state))
+            case "/health": answer(health(broker, state, showsCluster: access.mayDescribe(request)))
             case "/ready": answer(readiness(broker, reactor, state).response)
             default: answer(nil)
             }
@@ -63,7 +73,7 @@ enum Console {
 
     /// 200 while the broker answers and some log directory can be written, else 503; why, in JSON. A broker without a quorum serves its
     /// partitions all the same: its `controller_id` is -1 then.
-    static func health(_ broker: Broker, _ state: NodeState) -> HTTPServer.Answer {
+    static func health(_ broker: Broker, _ state: NodeState, showsCluster: Bool) -> HTTPServer.Answer {
         let phase = state.phase
         let hasDisk = hasWritableDirectory(broker)
         let status = phase != .ready ? "\(phase)" : !hasDisk ? "no log directory can be written" : "ok"
@@ -71,10 +81,11 @@ enum Console {
             .map { "{\"dir\":\(Escape.json($0.disk.name)),\"standing\":\"\($0.standing)\"}" }.joined(
                 separator: ",")
         let health = broker.metrics.control.health
-        let body =
-            "{\"status\":\(Escape.json(status)),\"node_id\":\(broker.config.nodeID),\"cluster_id\":\(Escape.json(broker.clusterID)),"
+        let details =
+            ",\"cluster_id\":\(Escape.json(broker.clusterID)),"
             + "\"controller_id\":\(broker.topology.current().controller),\"partitions_without_leader\":\(health.leaderless),"
-            + "\"partitions_under_replicated\":\(health.underReplicated),\"log_dirs\":[\(directories)]}\n"
+            + "\"partitions_under_replicated\":\(health.underReplicated),\"log_dirs\":[\(directories)]"
+        let body = "{\"status\":\(Escape.json(status)),\"node_id\":\(broker.config.nodeID)\(showsCluster ? details : "")}\n"
         return HTTPServer.Answer(
             status: phase == .ready && hasDisk ? 200 : 503, contentType: "application/json", body: body)
     }

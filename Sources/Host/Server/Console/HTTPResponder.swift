@@ -112,6 +112,7 @@ final class HTTPResponder {
         evhttp_add_header(headers, "content-type", answer.contentType)
         evhttp_add_header(headers, "content-length", "\(answer.body.utf8.count)")
         evhttp_add_header(headers, "x-content-type-options", "nosniff")
+        for (name, value) in answer.headers { evhttp_add_header(headers, name, value) }
         if !keepsAlive { evhttp_add_header(headers, "connection", "close") }
         if answer.status == 405 { evhttp_add_header(headers, "allow", "GET, HEAD, POST") }
         if request.pointee.type != EVHTTP_REQ_HEAD {

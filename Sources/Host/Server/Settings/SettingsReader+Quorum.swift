@@ -112,6 +112,7 @@ extension SettingsReader {
         settings.containerCheckMs = Int64(int("zookeeper.znode.container.checkIntervalMs"))
         settings.skipsACLs = ["yes", "true"].contains(text("zookeeper.skipACL"))
         settings.superDigest = superDigest("zookeeper.DigestAuthenticationProvider.superDigest")
+        settings.security = zooKeeperSecurity()
         return settings
     }
 

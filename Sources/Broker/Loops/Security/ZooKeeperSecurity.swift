@@ -1,0 +1,16 @@
+package import Vocabulary
+
+/// How clients of the ZooKeeper port authenticate.
+package struct ZooKeeperSecurity: Equatable, Sendable {
+    /// For DIGEST-MD5, by user name. Empty: SASL is not offered.
+    package var passwords: [ExactText: String] = [:]
+    /// A client must have an identity in one of these schemes before its first request. Empty: none is needed.
+    package var requiredSchemes: Set<String> = []
+    /// `zookeeper.allowSaslFailedClients`
+    package var keepsFailedClients: Bool = false
+    /// SASL users and certificate subjects to which znode ACLs do not apply.
+    package var superUsers: Set<ExactText> = []
+    package var superSubject: ExactText?
+
+    package init() {}
+}
