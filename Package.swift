@@ -164,7 +164,7 @@ let tests: [(name: String, uses: [String])] = [
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
     ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
-    ("BrokerTests", apis + ["Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
+    ("BrokerTests", apis + ["UnusedMessages", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
     ("TLSTests", ["TLS", "Vocabulary"]),

@@ -7,9 +7,13 @@ package import Vocabulary
 
 /// CreatePartitions (37). Source: KIP-195.
 package final class CreatePartitionsHandler: APIHandler {
+    private let loop: ControlEnvironment
     private let controller: ControllerClient
 
-    package init(controller: ControllerClient) { self.controller = controller }
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        self.loop = loop
+        self.controller = controller
+    }
 
     /// `route` checks each topic.
     package static func accesses(of request: CreatePartitionsRequest, version: Int16) -> [Access] { [] }
@@ -29,7 +33,16 @@ package final class CreatePartitionsHandler: APIHandler {
     }
 
     package func handle(_ request: CreatePartitionsRequest, _ reply: Reply<CreatePartitionsResponse>) {
-        let partitions = request.topics.map { topic in
+        var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 3)
+        var throttled: [CreatePartitionsResponse.CreatePartitionsTopicResult] = []
+        let admitted = request.topics.filter { topic in
+            let added =
+                loop.image.topic(named: topic.name).map { Int(topic.count) - Int($0.partitionCount) } ?? 0
+            if request.validateOnly || quota.admit(partitions: added, of: topic.name) { return true }
+            throttled.append(Self.result(topic.name, MutationQuota.error))
+            return false
+        }
+        let partitions = admitted.map { topic in
             NewPartitions(
                 topic: topic.name, count: topic.count,
                 assignments: topic.assignments?.map { $0.brokerIds.map { BrokerID($0) } })
@@ -42,7 +55,9 @@ package final class CreatePartitionsHandler: APIHandler {
                 return reply.send(Self.response(to: request, outcome.failure))
             }
             var response = CreatePartitionsResponse()
-            response.results = created.map { Self.result($0.topic, $0.error) }
+            response.results = created.map { Self.result($0.topic, $0.error) } + throttled
+            quota.settle(rejected: created.filter { $0.error != nil }.map(\.topic))
+            response.throttleTimeMs = quota.throttleMs
             reply.send(response)
         }
     }

@@ -33,7 +33,16 @@ package final class CreateTopicsHandler: APIHandler {
     }
 
     package func handle(_ request: CreateTopicsRequest, _ reply: Reply<CreateTopicsResponse>) {
-        let topics = request.topics.map { topic in
+        var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 6)
+        var throttled: [CreateTopicsResponse.CreatableTopicResult] = []
+        let admitted = request.topics.filter { topic in
+            if request.validateOnly || quota.admit(partitions: newPartitions(of: topic), of: topic.name) {
+                return true
+            }
+            throttled.append(Self.result(topic.name, MutationQuota.error))
+            return false
+        }
+        let topics = admitted.map { topic in
             NewTopic(
                 name: topic.name, partitionCount: topic.numPartitions,
                 replicationFactor: topic.replicationFactor,
@@ -47,8 +56,18 @@ package final class CreateTopicsHandler: APIHandler {
             guard case .done(.topicsCreated(let created)) = outcome else {
                 return reply.send(Self.response(to: request, outcome.failure))
             }
-            reply.send(response(to: request, created, reply.context))
+            var response = response(to: request, created, reply.context)
+            quota.settle(rejected: created.filter { $0.error != nil }.map(\.name))
+            (response.topics, response.throttleTimeMs) = (response.topics + throttled, quota.throttleMs)
+            reply.send(response)
         }
+    }
+
+    private func newPartitions(of topic: CreateTopicsRequest.CreatableTopic) -> Int {
+        if loop.image.topic(named: topic.name) != nil { return 0 }
+        if !topic.assignments.isEmpty { return topic.assignments.count }
+        return topic.numPartitions == -1
+            ? loop.effectiveConfigs.number("num.partitions") : Int(topic.numPartitions)
     }
 
     private func response(

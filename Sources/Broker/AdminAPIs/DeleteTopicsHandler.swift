@@ -34,6 +34,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         let isForced = reply.context.clientID == InternalTopic.forceDeleteClientID
         let permissions = loop.permissions(for: reply.context)
         let mayDeleteAll = permissions.allows(Access(.delete, .cluster))
+        var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 5)
         for (name, id) in Self.topics(in: request, version: reply.version) {
             if !mayDeleteAll, (name == nil) != (id == .zero), let denied = denial(name, id, permissions) {
                 response.responses.append(denied)
@@ -42,7 +43,12 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
             {
                 response.responses.append(Self.result(name, id, rules.deletionError))
             } else if (name == nil) != (id == .zero) {
-                references.append(name.map { .name($0) } ?? .id(id))
+                let topic = name.map(loop.image.topic(named:)) ?? loop.image.topic(id)
+                if let topic, !quota.admit(partitions: Int(topic.partitionCount), of: topic.name) {
+                    response.responses.append(Self.result(name, id, MutationQuota.error))
+                } else {
+                    references.append(name.map { .name($0) } ?? .id(id))
+                }
             } else {
                 let reason =
                     name == nil
@@ -51,12 +57,15 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
                 response.responses.append(Self.result(name, id, MetadataError(.invalidRequest, reason)))
             }
         }
+        response.throttleTimeMs = quota.throttleMs
         if references.isEmpty, !mayDeleteAll { return reply.send(response) }
         controller.submit(
             .deleteTopics(references), deadline: reply.context.deadline(afterMs: request.timeoutMs)
         ) { outcome in
             if case .done(.topicsDeleted(let deleted)) = outcome {
                 response.responses += deleted.map { Self.result($0.name, $0.id, $0.error) }
+                quota.settle(rejected: deleted.filter { $0.error != nil }.compactMap(\.name))
+                response.throttleTimeMs = quota.throttleMs
             } else {
                 response.responses += references.map { reference in
                     switch reference {

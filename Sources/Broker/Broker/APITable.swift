@@ -64,7 +64,7 @@ package enum APITable {
 
             .control { CreateTopicsHandler(loop: $0.loop, controller: $0.controller) },
             .control { DeleteTopicsHandler(loop: $0.loop, controller: $0.controller) },
-            .control { CreatePartitionsHandler(controller: $0.controller) },
+            .control { CreatePartitionsHandler(loop: $0.loop, controller: $0.controller) },
             .control { DeleteRecordsHandler(deleter: $0.deleter) },
             .control { AlterConfigsHandler(loop: $0.loop, controller: $0.controller) },
             .control { IncrementalAlterConfigsHandler(loop: $0.loop, controller: $0.controller) },

@@ -35,6 +35,8 @@ package final class Node: Sendable {
         let started = SystemClock.instant()
         let budget = DescriptorBudget(connectionsMax: settings.connectionsMax, disks: settings.logDirs.count)
         let tls = try TLSMaterial.loadAll(settings, logger: logger)
+        for warning in settings.warnings { logger.log(warning) }
+        try settings.saslServices.start(logger)
         try Self.checkDirectories(settings)
         let disks = try Self.openDisks(settings.logDirs, budget, logger)
         let journals = try Self.openJournalDisks(settings, disks, budget)
@@ -146,6 +148,7 @@ package final class Node: Sendable {
         logger.info("Shutting down.")
         reactor.gate.open(.stopped)
         watcher.stop()
+        settings.saslServices.stop()
         if wasReady { handOver(until: start.adding(milliseconds: graceMs)) }
         let isDone = reactor.finishLoops(by: SystemClock.instant().adding(milliseconds: graceMs)) && reactor.finishControl(by: limit)
         if isDone { waitToLeave(until: min(limit, SystemClock.instant().adding(milliseconds: graceMs))) }

@@ -63,24 +63,17 @@ extension ConfigCatalogue {
 
     @_optimize(none)
     private mutating func addAuthorization() {
-        addLater(
-            [.init(.class, "principal.builder.class", nil, "Java class that derives a connection's principal.")],
-            reach: .perBroker, ofListeners: true)
-        addLater(
-            [.init(.string, "ssl.principal.mapping.rules", "DEFAULT", "Rules that map certificate subjects to user names.")],
-            ofListeners: true)
-        addLater([.init(.string, "security.providers", nil, "Java classes that provide security algorithms.")])
-        addLater([
-            .init(
-                .string, "authorizer.class.name", "",
-                """
-                Java class that enforces ACLs. Kafka ACLs are not supported, so the broker starts only if \
-                the value is empty.
-                """),
+        addLines(
+            .now, ofListeners: true,
+            [
+                .init(.class, "principal.builder.class", nil, "Must be unset or Kafka's DefaultKafkaPrincipalBuilder."),
+                .init(.string, "ssl.principal.mapping.rules", "DEFAULT", "Rules that map certificate subjects to user names."),
+            ])
+        addLines(.now, [
+            .init(.string, "security.providers", nil, "Must be unset: Java classes cannot be loaded."),
+            .init(.string, "authorizer.class.name", "", "org.apache.kafka.metadata.authorizer.StandardAuthorizer enforces ACLs."),
             .init(.string, "super.users", "", "Principals that bypass ACLs, separated by semicolons."),
             .init(.boolean, "allow.everyone.if.no.acl.found", "false", "Allow access to resources that have no ACL."),
-        ])
-        addLines(.now, [
             .init(.password, "delegation.token.secret.key", nil, "Secret that signs delegation tokens."),
             .init(
                 .long, "delegation.token.max.lifetime.ms", "604800000", .atLeast(1),

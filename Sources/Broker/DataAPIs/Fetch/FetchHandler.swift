@@ -66,10 +66,15 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         } catch {
             return responder.fail(request, error)
         }
+        let quotaBytes = follower == nil ? connections.quotas.fetchBytesMax(on: request.connection) : nil
         let wait = FetchWait(
             request, fetch, session?.set ?? Self.set(of: fetch, follower: follower),
             sessionID: session?.id ?? 0,
-            maxBytes: loop.broker.config.fetchMaxBytes, handler: self)
+            maxBytes: min(loop.broker.config.fetchMaxBytes, quotaBytes ?? .max), handler: self)
+        if quotaBytes == 0 {
+            authorizer?.refresh(wait)
+            return respond(to: wait, FetchFound())
+        }
         if let follower { followers.recordProgress(of: follower, wait) }
         resume(wait)
     }

@@ -61,6 +61,8 @@ final class FetchResponder {
         }
         if flexible { writer.tags(nodes: wait.version >= 16 ? hints.named : []) }
         loop.counters.fetchBytes += UInt64(recordBytes)
+        let throttleMs = connections.quotas.chargeFetch(bytes: recordBytes, on: wait.connection)
+        if throttleMs > 0 { writer.patchInt32(throttleMs, at: flexible ? 9 : 8) }
         let buffered = enqueue(
             records, recordBytes: recordBytes, in: wait.connection.queue(for: wait.sequence))
         connections.complete(wait.context, wait.sequence, on: wait.connection, bytes: buffered, errors)
@@ -85,7 +87,7 @@ final class FetchResponder {
         writer.int32(0)
         writer.int32(context.correlationID)
         writer.noTags(flexible: context.version >= 12)
-        // The throttle time.
+        // The throttle time, which `respond` patches.
         writer.int32(0)
         guard context.version >= 7 else { return }
         writer.int16(error.rawValue)

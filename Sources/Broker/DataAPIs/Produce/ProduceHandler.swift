@@ -41,6 +41,7 @@ package final class ProduceHandler: InPlaceHandler {
     private static let burstInflationMax: Int = 4 << 20
 
     private let loop: LoopEnvironment
+    private let quotas: QuotaEnforcer
     private let responder: ProduceResponder
     private let appender: ProduceAppender
     private let forwarder: ProduceForwarder
@@ -58,6 +59,7 @@ package final class ProduceHandler: InPlaceHandler {
         verifier: TransactionVerifier
     ) {
         self.loop = loop
+        quotas = connections.quotas
         responder = ProduceResponder(loop: loop, connections: connections)
         appender = ProduceAppender(loop: loop, writer: writer, verifier: verifier, responder: responder)
         forwarder = ProduceForwarder(loop: loop, peers: peers, responder: responder)
@@ -135,6 +137,7 @@ package final class ProduceHandler: InPlaceHandler {
         let acks = try readInt16(body.bytes, &at, "acks")
         let pending = PendingProduce(
             request, acks: acks, timeoutMs: try readInt32(body.bytes, &at, "timeoutMs"), responder: responder)
+        pending.throttleMs = quotas.delayMs(of: request.connection)
         if let id { pending.transactionalID = String(decoding: body[id], as: UTF8.self) }
         return pending
     }

@@ -6,6 +6,8 @@ package struct MutationQuota {
     package static let error: MetadataError = MetadataError(
         .throttlingQuotaExceeded, "The throttling quota has been exceeded.")
 
+    private static let chargeMax: Int = 100_000
+
     /// For the response's `throttle_time_ms`.
     package private(set) var throttleMs: Int32 = 0
     private let bucket: QuotaBucket?
@@ -33,6 +35,8 @@ package struct MutationQuota {
             throttleMs = delay
             return false
         }
+        // An absurd count is not refunded if its request times out.
+        let partitions = min(partitions, Self.chargeMax)
         charges[topic, default: 0] += partitions
         bucket.charge(Double(partitions), at: now)
         return true

@@ -1,5 +1,6 @@
 package import Loops
 import Messages
+import Metadata
 package import Partitions
 package import Vocabulary
 
@@ -44,6 +45,16 @@ package enum PrometheusText {
             &text, "broker_request_memory_bytes", "Memory held by requests; limited by queued.max.request.bytes.",
             Double(process.requestBytes))
         transport(&text, process.transport)
+        counter(&text, "broker_authentications_total", "SASL authentications on Kafka listeners, including re-authentications.", sum(\.authentications))
+        counter(
+            &text, "broker_authentication_failures_total", "Kafka connections refused after the TLS handshake, if any, for lack of valid credentials.",
+            sum(\.authenticationFailures))
+        counter(&text, "broker_authorization_denials_total", "Operations that the authorizer denied.", process.denials)
+        head(&text, "broker_quota_throttle_seconds_total", "counter", "Delays imposed by a client quota, for the \(QuotaBuckets.reportedMax) most throttled.")
+        for (group, milliseconds) in process.throttled {
+            let who = labels(["quota": group.key.rawValue, "user": group.user?.text ?? "", "client_id": group.clientID?.text ?? ""])
+            text += "broker_quota_throttle_seconds_total\(who) \(Double(milliseconds) / 1000)\n"
+        }
         requests(&text, loops.map(\.counters))
 
         let control = metrics.control
@@ -276,6 +287,8 @@ package struct ProcessNumbers: Sendable {
     package var metadataVersion: Int16 = 0
     package var connections = 0
     package var transport = TransportNumbers()
+    package var denials: UInt64 = 0
+    package var throttled: [(group: QuotaGroup, milliseconds: UInt64)] = []
     package var disks: [Disk] = []
     package var requestBytes = 0
     package var openDescriptors = 0

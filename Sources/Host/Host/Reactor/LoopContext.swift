@@ -1,5 +1,5 @@
-import Logging
-import Loops
+package import Logging
+package import Loops
 import Partitions
 package import Platform
 import Ports
@@ -156,7 +156,7 @@ final class LoopContext: Sendable {
 
 extension Logger {
     /// Writes what a core noted.
-    func log(_ line: LogLine) {
+    package func log(_ line: LogLine) {
         let level: Logger.Level =
             switch line.level {
             case .debug: .debug

@@ -53,6 +53,8 @@ enum Console {
         process.isReady = readiness(broker, reactor, state).isReady
         process.connections = limits.count
         process.transport = reactor.transportNumbers
+        process.denials = broker.config.authorizer?.denials.count ?? 0
+        process.throttled = broker.quotas.throttled
         process.now = SystemClock.timestamp()
         process.requestBytes = reactor.requestBytes
         process.disks = broker.disks.map { disk in

@@ -6,6 +6,7 @@ package import Loops
 import Metadata
 import Partitions
 import Platform
+import TLS
 import Vocabulary
 
 /// What a configuration file says, checked and typed: all a broker needs to start.
@@ -39,6 +40,9 @@ package struct BrokerSettings: Sendable {
     package var broker: BrokerConfig
     /// The listeners that use TLS.
     package var tls: [TLSListenerSettings]
+    package var saslServices: SASLServices
+    /// Logged at the start.
+    package var warnings: [LogLine] = []
     /// Set by the operator, accepted, and without effect yet.
     package var withoutEffect: [String]
 
@@ -96,10 +100,18 @@ package struct BrokerSettings: Sendable {
         broker.requestForwarding = RequestForwarding(rawValue: reader.text("request.forwarding") ?? "") ?? .auto
         let protocols = ListenerProtocols(clients: listeners, controllers: controllerListeners, &reader)
         broker.interBrokerListener = protocols.interBrokerListener
-        for (name, securityProtocol) in protocols.byListener {
-            broker.security.listeners[name, default: ListenerSecurity()].securityProtocol = securityProtocol
-        }
-        broker.security.controllerListener = Self.first(forReplicas, of: all)?.name ?? ""
+        let controllerListener = Self.first(forReplicas, of: all)?.name
+        let security = SecurityReader(properties)
+        var sasl = SASLSettingsReader(properties)
+        let dialed = [
+            protocols.interBrokerListener.map { ($0, "sasl.mechanism.inter.broker.protocol") },
+            controllerListener.map { ($0, "sasl.mechanism.controller.protocol") },
+        ]
+        broker.security = security.read(protocols, dialed: dialed.compactMap { $0 }, &sasl, &reader)
+        broker.security.controllerListener = controllerListener ?? ""
+        saslServices = sasl.finish(reader: &reader)
+        let superUsers = security.superUsers(&reader)
+        broker.authorizer = security.authorizer(superUsers: superUsers, &reader)
         let listening = (all + zookeeperListeners + [httpListener].compactMap { $0 }).map(\.name)
         let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
         self.tls = tls
@@ -116,16 +128,15 @@ package struct BrokerSettings: Sendable {
             guard definition.effect != .later else { return true }
             guard let (listener, property) = TLSListenerSettings.split($0) else { return false }
             if property.hasPrefix("ssl.") { return !tls.contains { $0.name.lowercased() == listener } }
-            let isApplied = ["max.connection", "sasl.", "allow.plaintext", "connections.max.reauth.ms"].contains { property.hasPrefix($0) }
+            let isApplied = ["max.connection", "sasl.", "allow.plaintext", "connections.max.reauth.ms", "principal."].contains { property.hasPrefix($0) }
             return !isApplied || !listening.contains { $0.lowercased() == listener }
         }
 
         checkListeners(&reader, advertised: told)
-        if !(reader.text("authorizer.class.name") ?? "").isEmpty {
-            reader.add(
-                "authorizer.class.name",
-                "Kafka ACLs are not supported, so every client would have full access; remove the property to start anyway")
-        }
+        let isSecured = broker.authorizer != nil || protocols.byListener.values.contains { $0 != .plaintext }
+        withoutEffect += security.unapplied(isSecured: isSecured, hasAuthorizer: broker.authorizer != nil, &reader)
+        let certified = tls.filter { $0.settings.clientAuthentication == .required }.map(\.name)
+        warnings = SecurityWarnings(self, superUsers: superUsers, certified: Set(certified)).lines
         if logDirs.isEmpty { reader.add("log.dirs", "no directory is set; list at least one") }
         if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "a directory is listed twice; remove the duplicate") }
         if journalDirs.count != logDirs.count {
