@@ -41,10 +41,11 @@ struct QuotaTests {
     @Test func `removing a quota frees open connections`() throws {
         let harness = LoopHarness()
         let produce = makeProduce(try harness.addTopic("t"), makeBatch([record, record, record]))
-        set(.producerByteRate, 1000, in: harness)
+        set(.producerByteRate, 1, in: harness)
         let peer = harness.connect()
-        harness.advance(milliseconds: Int64(try harness.ask(produce, from: peer).throttleTimeMs) + 10)
+        #expect(try harness.ask(produce, from: peer).throttleTimeMs > 3_600_000)
         set(.producerByteRate, nil, in: harness)
+        harness.advance(milliseconds: 1100)
         for _ in 0..<3 { #expect(try harness.ask(produce, from: peer).throttleTimeMs == 0) }
     }
 

@@ -162,10 +162,14 @@ package final class QuotaEnforcer {
         if !isScheduled { scheduleResume(connection, at: until) }
     }
 
+    /// Checks every second, so that correcting a quota that was set far too low ends the delays that it caused.
     private func scheduleResume(_ connection: BrokerConnection, at time: Instant) {
-        loop.timers.schedule(at: time) { [weak connection, unowned self] in
-            guard let connection, let until = connection.throttledUntil else { return }
-            if until > time { return scheduleResume(connection, at: until) }
+        loop.timers.schedule(at: min(time, loop.now.adding(milliseconds: 1000))) { [weak connection, unowned self] in
+            guard let connection, !connection.isClosed, let until = connection.throttledUntil else { return }
+            let generation = loop.topology.image.clientQuotas.generation
+            if until > loop.now, (connection.client.quotas?.generation ?? generation) == generation {
+                return scheduleResume(connection, at: until)
+            }
             connection.throttledUntil = nil
             loop.turn.markDirty(connection)
         }
