@@ -29,7 +29,7 @@ struct PeerClientTests {
             for effect in peers.takeEffects() {
                 switch effect {
                 case .dial(let token, _): dials.append(token)
-                case .touched: break
+                case .touched, .handshakeFailed: break
                 case .failed(let question, .unsent): failures.append("\(question) unsent")
                 case .failed(let question, .unanswered): failures.append("\(question) unanswered")
                 }
