@@ -16,6 +16,7 @@ struct Needletail: ParsableCommand {
         groupedSubcommands: [
             CommandGroup(name: "Broker", subcommands: brokerCommands),
             CommandGroup(name: "Client", subcommands: clientCommands),
+            CommandGroup(name: "Security", subcommands: securityCommands),
             CommandGroup(name: "Tools", subcommands: toolCommands),
         ])
 
@@ -52,7 +53,8 @@ struct Needletail: ParsableCommand {
 
     private static let kafkaFlags = [
         ("--bootstrap-server", "--bootstrap, or -b"), ("--from-beginning", "'consume --from beginning'"),
-        ("--execute", "to omit --dry-run"),
+        ("--execute", "to omit --dry-run"), ("--producer.config", "--command-config"), ("--consumer.config", "--command-config"),
+        ("--allow-principal", "--principal"), ("--deny-principal", "--principal with --deny"),
     ]
 
     private static let brokerCommands: [any ParsableCommand.Type] = [
@@ -60,6 +62,9 @@ struct Needletail: ParsableCommand {
     ]
     private static let clientCommands: [any ParsableCommand.Type] = [
         TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self, TransactionCommand.self, ZnodeCommand.self,
+    ]
+    private static let securityCommands: [any ParsableCommand.Type] = [
+        CertificateCommand.self, UserCommand.self, ACLCommand.self, QuotaCommand.self,
     ]
     private static let toolCommands: [any ParsableCommand.Type] = [LogCommand.self, BenchCommand.self]
 }

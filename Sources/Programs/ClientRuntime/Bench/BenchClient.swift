@@ -6,6 +6,7 @@ package protocol ProducingLoad: AnyObject, ClientMachine {
     var isReady: Bool { get }
     var isDone: Bool { get }
     var unreachable: String? { get }
+    var authenticationFailure: String? { get }
     var tally: BenchTally { get }
     func start(at now: Instant, records: Int?)
     func measure(from now: Instant)
@@ -53,6 +54,13 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.unreachable
         case .consumer(let load): load.cluster.unreachable
+        }
+    }
+
+    package var authenticationFailure: String? {
+        switch self {
+        case .producer(let load): load.authenticationFailure
+        case .consumer(let load): load.cluster.authenticationFailure
         }
     }
 

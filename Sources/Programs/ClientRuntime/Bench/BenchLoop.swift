@@ -1,4 +1,5 @@
 import Client
+package import TLS
 package import Vocabulary
 
 /// The event loop of a produce, consume or end-to-end benchmark.
@@ -8,8 +9,8 @@ package struct BenchLoop {
     private let records: Int?
 
     /// - Parameter records: the record count that ends the run, if there is one.
-    package init(_ clients: [BenchClient], isEndToEnd: Bool, records: Int?) {
-        driver = SocketDriver(clients)
+    package init(_ clients: [BenchClient], tls: TLSContext?, isEndToEnd: Bool, records: Int?) {
+        driver = SocketDriver(clients, tls: tls)
         self.isEndToEnd = isEndToEnd
         self.records = records
     }

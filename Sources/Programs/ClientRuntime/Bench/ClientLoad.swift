@@ -45,6 +45,7 @@ package final class ClientLoad: ProducingLoad {
     }
 
     package var unreachable: String? { client.cluster.unreachable }
+    package var authenticationFailure: String? { client.cluster.authenticationFailure }
 
     package var isReady: Bool {
         plan.topics.allSatisfy { name in

@@ -61,6 +61,7 @@ package final class ProduceLoad: ProducingLoad {
     }
 
     package var unreachable: String? { cluster.unreachable }
+    package var authenticationFailure: String? { cluster.authenticationFailure }
 
     package var isReady: Bool {
         guard !lanes.isEmpty else { return false }

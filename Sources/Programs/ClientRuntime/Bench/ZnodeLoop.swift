@@ -1,10 +1,11 @@
+package import TLS
 package import Vocabulary
 
 /// The event loop of a znode benchmark.
 package struct ZnodeLoop {
     package let driver: SocketDriver<ZnodeLoad>
 
-    package init(_ loads: [ZnodeLoad]) { driver = SocketDriver(loads) }
+    package init(_ loads: [ZnodeLoad], tls: TLSContext?) { driver = SocketDriver(loads, tls: tls) }
 
     private var loads: [ZnodeLoad] { driver.machines }
     package var isOver: Bool { !loads.contains { $0.phase == .running } }

@@ -17,7 +17,7 @@ package func prefetchAddresses(of servers: [Endpoint]) {
 /// Resolves the hosts of a driver's connections without blocking its other connections.
 struct LinkResolver<Key: Hashable & Sendable> {
     enum Event {
-        case connect(addresses: [String], port: Int32)
+        case connect(addresses: [String], Endpoint)
         case stillResolving
         case failed(String)
         /// The current answer, for a connection that was opened with the previous one.
@@ -77,21 +77,21 @@ struct LinkResolver<Key: Hashable & Sendable> {
     }
 
     private mutating func advance(_ key: Key, _ lookup: Lookup, _ result: ResolverPool.Addresses?) -> Event? {
-        let port = lookup.endpoint.port
+        let endpoint = lookup.endpoint
         guard let result = result ?? (now() >= lookup.deadline ? .failure(.timedOut) : nil) else {
             guard let due = lookup.due, due <= now() else { return nil }
             lookups[key]?.due =
                 lookup.fallback.isEmpty ? now().adding(milliseconds: ResolverPool.fallbackAfterMs) : nil
             return lookup.fallback.isEmpty
-                ? .stillResolving : .connect(addresses: lookup.fallback, port: port)
+                ? .stillResolving : .connect(addresses: lookup.fallback, endpoint)
         }
         lookups[key] = nil
         switch result {
         case .success(let addresses):
-            return lookup.due == nil ? .refreshed(addresses) : .connect(addresses: addresses, port: port)
+            return lookup.due == nil ? .refreshed(addresses) : .connect(addresses: addresses, endpoint)
         case .failure where lookup.due == nil: return nil
         case .failure(let failure) where failure.isTemporary && !lookup.fallback.isEmpty:
-            return .connect(addresses: lookup.fallback, port: port)
+            return .connect(addresses: lookup.fallback, endpoint)
         case .failure(let failure): return .failed(failure.message(for: lookup.endpoint.host))
         }
     }

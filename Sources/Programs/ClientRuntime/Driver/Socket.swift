@@ -1,15 +1,22 @@
 import CLinux
 import Client
 import Glibc
+import TLS
 
 /// One TCP connection of a driver: non-blocking, with what is yet to be sent and what has arrived.
-package final class Socket {
+final class Socket {
     enum Progress { case done, blocked, failed(String) }
 
-    package let fd: Int32
+    let fd: Int32
     let host: String
     let inbox = ReceiveBuffer()
+    /// The TCP connection is established.
+    private(set) var isConnected = false
+    /// And so is TLS, if it is used.
     private(set) var isOpen = false
+    /// Set before the connection is established.
+    var tls: TLSSession?
+    private var hasReceived = false
     var isWatchingWrites = true
     /// The last read filled all the space there was: more may wait. If not, epoll tells when there is more.
     private(set) var mayHaveMore = false
@@ -20,7 +27,7 @@ package final class Socket {
     /// Starts connecting. The host is resolved here, which may block.
     /// - Throws: `SystemError` when there is no such host or no way to it.
     @_optimize(none)
-    package init(host: String, port: Int32) throws(SystemError) {
+    init(host: String, port: Int32) throws(SystemError) {
         self.host = host
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
@@ -50,7 +57,10 @@ package final class Socket {
         throw SystemError(reason)
     }
 
-    deinit { close(fd) }
+    deinit {
+        tls?.shutdown()
+        close(fd)
+    }
 
     var hasOutput: Bool { first < outbox.count }
 
@@ -68,15 +78,73 @@ package final class Socket {
     private static let joinedBytesMax = 16 * 1024
 
     /// The connection attempt ended: nil when it succeeded, else why not.
-    package func finishConnecting() -> String? {
+    func finishConnecting() -> String? {
         var error: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size)
-        isOpen = error == 0
+        isConnected = error == 0
+        isOpen = isConnected && tls == nil
         return error == 0 ? nil : describe(error)
     }
 
+    /// Why TLS failed before the server sent any data. With TLS 1.3, that includes a rejected client certificate.
+    var handshakeFailure: String? { hasReceived ? nil : tls?.failure?.reason }
+    var hasBufferedInput: Bool { tls?.hasBufferedInput ?? false }
+    var wantsWrite: Bool { (isOpen && hasOutput) || tls?.hasUnsentOutput == true }
+
+    /// Call whenever the connected socket is ready, until it is open.
+    func continueHandshake() -> Progress {
+        let outcome = tls?.handshake() ?? .done(0)
+        isOpen = outcome == .done(0)
+        return outcome == .closed ? .failed(closedDuringHandshake) : progress(outcome)
+    }
+
+    private func progress(_ outcome: TLSSession.Outcome) -> Progress {
+        switch outcome {
+        case .done: .done
+        case .wantsRead, .wantsWrite: .blocked
+        case .closed: .failed("the broker closed the connection")
+        case .failed(let reason): .failed(reason)
+        }
+    }
+
+    private func sendAll(through tls: TLSSession) -> Progress {
+        while first < outbox.count {
+            let outcome = outbox[first].withUnsafeBytes { tls.write(UnsafeRawBufferPointer(rebasing: $0[sent...])) }
+            guard case .done(let count) = outcome else {
+                // The server's alert says why it has closed the connection.
+                if outcome == .closed, !hasReceived, case .failed(let reason) = receiveOnce() { return .failed(reason) }
+                return progress(outcome)
+            }
+            advance(by: count)
+        }
+        outbox.removeAll(keepingCapacity: true)
+        first = 0
+        return tls.hasUnsentOutput ? progress(tls.flush()) : .done
+    }
+
+    private func advance(by count: Int) {
+        sent += count
+        guard sent == outbox[first].count else { return }
+        outbox[first] = []
+        first += 1
+        sent = 0
+    }
+
+    private func receiveOnce(through tls: TLSSession) -> Progress {
+        var outcome = TLSSession.Outcome.wantsRead
+        inbox.fill { space in
+            outcome = tls.read(into: space)
+            guard case .done(let count) = outcome else { return 0 }
+            hasReceived = true
+            mayHaveMore = count == space.count || tls.hasBufferedInput
+            return count
+        }
+        return progress(outcome)
+    }
+
     func sendAll() -> Progress {
+        if let tls { return sendAll(through: tls) }
         while first < outbox.count {
             let more = first + 1 < outbox.count
             let count = outbox[first].withUnsafeBytes { bytes in
@@ -90,12 +158,7 @@ package final class Socket {
                 if errno == EINTR { continue }
                 return .failed(describe(errno))
             }
-            sent += count
-            if sent == outbox[first].count {
-                outbox[first] = []
-                first += 1
-                sent = 0
-            }
+            advance(by: count)
         }
         outbox.removeAll(keepingCapacity: true)
         first = 0
@@ -104,6 +167,7 @@ package final class Socket {
 
     /// Reads once. `.done` when something came, so that frames can be taken out before the next read.
     func receiveOnce() -> Progress {
+        if let tls { return receiveOnce(through: tls) }
         while true {
             var count = 0
             inbox.fill { space in
@@ -118,6 +182,8 @@ package final class Socket {
         }
     }
 }
+
+let closedDuringHandshake = "the connection was closed during the TLS handshake, so the listener may not use TLS"
 
 /// What the system said, in lower case, for the middle of a sentence.
 package struct SystemError: Error, CustomStringConvertible {

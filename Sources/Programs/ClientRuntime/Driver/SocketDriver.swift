@@ -1,6 +1,7 @@
 import CLinux
 package import Client
 import Glibc
+package import TLS
 package import Vocabulary
 
 private struct Place: Hashable { let machine: Int; let link: LinkID }
@@ -21,6 +22,15 @@ package final class SocketDriver<Machine: ClientMachine> {
     /// Whether a connection waits for DNS.
     package var isResolving: Bool { resolver.nextDue != nil }
 
+    /// Secures every connection, if it is set.
+    package let tls: TLSContext?
+    /// The latest handshake that one side refused. Retrying does not help. The owner resets it.
+    package var handshakeFailure: String?
+    /// The first server that closed a connection. The owner resets it, and each server is reported only once.
+    package var closingServer: Endpoint?
+
+    private var closingServers: Set<Endpoint> = []
+    private var endpoints: [Place: Endpoint] = [:]
     private var resolver = LinkResolver<Place>()
     private let epoll: Int32
     private let signals: Int32
@@ -29,11 +39,14 @@ package final class SocketDriver<Machine: ClientMachine> {
     private var lastKey: UInt64 = 1 << 32  // Below: descriptors of the owner.
     private var wakes: [Instant]
     private var dirty: [UInt64] = []
+    /// Connections whose TLS session holds input that epoll does not report.
+    private var unread: [UInt64] = []
     private var events = [nt_event](repeating: nt_event(), count: 256)
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    package init(_ machines: [Machine]) {
+    package init(_ machines: [Machine], tls: TLSContext?) {
         self.machines = machines
+        self.tls = tls
         wakes = Array(repeating: now(), count: machines.count)
         epoll = nt_epoll_create()
         signals = nt_signalfd([SIGINT, SIGTERM], 2)
@@ -70,8 +83,13 @@ package final class SocketDriver<Machine: ClientMachine> {
     package func turn(until limit: Instant = .distantFuture) {
         flush()
         let due = min(limit, wakes.min() ?? .distantFuture, resolver.nextDue ?? .distantFuture)
-        let count = nt_epoll_wait(epoll, &events, 256, timeoutMs(until: due))
+        let count = nt_epoll_wait(epoll, &events, 256, unread.isEmpty ? timeoutMs(until: due) : 0)
         readable = []
+        if !unread.isEmpty {
+            let keys = unread
+            unread = []
+            for key in Set(keys) { read(key) }
+        }
         for event in events.prefix(Int(max(0, count))) { happened(event) }
         let time = now()
         if readable.remove(resolver.descriptor) != nil || resolver.nextDue ?? .distantFuture <= time { advanceLookups() }
@@ -97,18 +115,24 @@ package final class SocketDriver<Machine: ClientMachine> {
             return
         }
         guard let (socket, place) = sockets[event.data] else { return }
-        if !socket.isOpen {
-            if let reason = socket.finishConnecting() { return lost(event.data, reason) }
-            step(place.machine, .opened(place.link))
-            dirty.append(event.data)
-            return
-        }
+        if !socket.isOpen { return establish(event.data, socket, place) }
         if event.events & NT_WRITABLE != 0 { dirty.append(event.data) }
         if event.events & (NT_READABLE | NT_ERROR | NT_HANGUP | NT_PEER_CLOSED) != 0 { read(event.data) }
     }
 
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    private func establish(_ key: UInt64, _ socket: Socket, _ place: Place) {
+        if !socket.isConnected, let reason = socket.finishConnecting() { return lost(key, reason) }
+        if case .failed(let reason) = socket.continueHandshake() { return lost(key, reason) }
+        dirty.append(key)
+        guard socket.isOpen else { return }
+        step(place.machine, .opened(place.link))
+        if socket.hasBufferedInput { read(key) }
+    }
+
     /// Reads until nothing is left, but not for ever: others wait.
     private func read(_ key: UInt64) {
+        defer { if tls != nil, sockets[key]?.socket.hasBufferedInput == true { unread.append(key) } }
         for _ in 0..<16 {
             guard let (socket, place) = sockets[key] else { return }
             switch socket.receiveOnce() {
@@ -132,7 +156,14 @@ package final class SocketDriver<Machine: ClientMachine> {
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func lost(_ key: UInt64, _ reason: String) {
-        guard let (_, place) = sockets[key] else { return }
+        guard let (socket, place) = sockets[key] else { return }
+        if socket.isConnected, let endpoint = endpoints[place] {
+            if let failure = socket.handshakeFailure {
+                handshakeFailure = "TLS handshake with \(endpoint) failed: \(failure)"
+            } else if closingServer == nil, closingServers.insert(endpoint).inserted {
+                closingServer = endpoint
+            }
+        }
         drop(key)
         step(place.machine, .closed(place.link, reason: reason))
     }
@@ -142,6 +173,7 @@ package final class SocketDriver<Machine: ClientMachine> {
         guard let (socket, place) = sockets.removeValue(forKey: key) else { return }
         nt_epoll_remove(epoll, socket.fd)
         keys[place] = nil
+        endpoints[place] = nil
     }
 
     private func step(_ index: Int, _ event: LinkEvent) {
@@ -170,7 +202,7 @@ package final class SocketDriver<Machine: ClientMachine> {
     private func advanceLookups() {
         for (place, event) in resolver.takeEvents() {
             switch event {
-            case .connect(let addresses, let port): connect(place, addresses, port)
+            case .connect(let addresses, let endpoint): connect(place, addresses, endpoint)
             case .stillResolving: step(place.machine, .resolving(place.link))
             case .failed(let reason): step(place.machine, .closed(place.link, reason: reason))
             case .refreshed(let addresses):
@@ -181,22 +213,24 @@ package final class SocketDriver<Machine: ClientMachine> {
     }
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    private func connect(_ place: Place, _ addresses: [String], _ port: Int32) {
+    private func connect(_ place: Place, _ addresses: [String], _ endpoint: Endpoint) {
         do throws(SystemError) {
-            let socket = try Socket(host: addresses[0], port: port)
+            let socket = try Socket(host: addresses[0], port: endpoint.port)
+            socket.tls = tls.map { TLSSession(context: $0, descriptor: socket.fd, peerHost: endpoint.host) }
+            endpoints[place] = endpoint
             lastKey += 1
             sockets[lastKey] = (socket, place)
             keys[place] = lastKey
             nt_epoll_add(epoll, socket.fd, NT_READABLE | NT_WRITABLE, lastKey)
         } catch {
-            if addresses.count > 1 { return connect(place, Array(addresses.dropFirst()), port) }
+            if addresses.count > 1 { return connect(place, Array(addresses.dropFirst()), endpoint) }
             step(place.machine, .closed(place.link, reason: "\(error)"))
         }
     }
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func resolve(_ endpoint: Endpoint, for place: Place) {
-        if let addresses = resolver.resolve(endpoint, for: place) { connect(place, addresses, endpoint.port) }
+        if let addresses = resolver.resolve(endpoint, for: place) { connect(place, addresses, endpoint) }
     }
 
     /// Sends what the turn brought, once a connection.
@@ -205,16 +239,15 @@ package final class SocketDriver<Machine: ClientMachine> {
             let keys = dirty
             dirty.removeAll(keepingCapacity: true)
             for key in keys {
-                guard let (socket, _) = sockets[key], socket.isOpen else { continue }
-                let progress = socket.sendAll()
-                if case .failed(let reason) = progress {
+                guard let (socket, _) = sockets[key], socket.isConnected else { continue }
+                if socket.isOpen, case .failed(let reason) = socket.sendAll() {
                     lost(key, reason)
                     continue
                 }
-                if socket.hasOutput != socket.isWatchingWrites {
-                    socket.isWatchingWrites = socket.hasOutput
+                if socket.wantsWrite != socket.isWatchingWrites {
+                    socket.isWatchingWrites = socket.wantsWrite
                     nt_epoll_modify(
-                        epoll, socket.fd, NT_READABLE | (socket.hasOutput ? NT_WRITABLE : 0), key)
+                        epoll, socket.fd, NT_READABLE | (socket.wantsWrite ? NT_WRITABLE : 0), key)
                 }
             }
         }

@@ -1,5 +1,6 @@
 package import Client
 package import Records
+package import TLS
 package import Vocabulary
 
 /// Prints chunks as they come until all is read, the count is reached, the reader is gone, or someone interrupts.
@@ -23,8 +24,8 @@ package final class ConsumeLoop {
     private var troubled: Set<TopicPartition> = []
     package private(set) var positions: [Int32: Int64] = [:]
 
-    package init(_ client: ConsumerClient, topic: String, format: RecordFormat, countMax: Int?) {
-        driver = SocketDriver([client])
+    package init(_ client: ConsumerClient, tls: TLSContext?, topic: String, format: RecordFormat, countMax: Int?) {
+        driver = SocketDriver([client], tls: tls)
         self.topic = topic
         self.format = format
         self.countMax = countMax ?? .max

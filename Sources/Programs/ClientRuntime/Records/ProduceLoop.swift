@@ -1,4 +1,5 @@
 package import Client
+package import TLS
 package import Vocabulary
 
 /// Reads lines as fast as the producer takes them, until both are done.
@@ -15,21 +16,26 @@ package final class ProduceLoop {
     package private(set) var failed = 0
     package private(set) var firstError: (TopicPartition, ClientError)?
     private var isWatching = false
+    private var isUnauthorized = false
 
-    package init(_ client: ProducerClient, topic: String, lines: LineReader) {
-        driver = SocketDriver([client])
+    package init(_ client: ProducerClient, tls: TLSContext?, topic: String, lines: LineReader) {
+        driver = SocketDriver([client], tls: tls)
         self.topic = topic
         self.lines = lines
     }
 
+    /// A broker refused the handshake or the credentials, or the client lacks a permission. Retrying does not help.
+    private var isRefused: Bool { isUnauthorized || cannotConnect }
+    private var cannotConnect: Bool { driver.handshakeFailure != nil || driver.machines[0].cluster.authenticationFailure != nil }
+
     /// Sends standard input and waits for the delivery reports. The topic's partitions must be known.
     package func sendInput() throws(SendError) {
         var inputIsReady = false
-        while !(lines.isAtEnd && waiting == nil), !driver.isInterrupted {
+        while !(lines.isAtEnd && waiting == nil), !driver.isInterrupted, !isRefused {
             if inputIsReady { lines.fill() }
             let isFull = try offer()
             collect()
-            if lines.isAtEnd && !isFull { continue }
+            if isRefused || (lines.isAtEnd && !isFull) { continue }
             setWatching(!isFull)
             // A regular file cannot be watched, and need not be: it is always ready.
             inputIsReady = !isFull && !isWatching
@@ -78,6 +84,7 @@ package final class ProduceLoop {
         for report in driver.with(0, { client, _ in client.takeReports() }) {
             if let error = report.error {
                 failed += report.ids.count
+                if case .broker(let code, _) = error, [.topicAuthorizationFailed, .clusterAuthorizationFailed].contains(code) { isUnauthorized = true }
                 firstError = firstError ?? (report.place, error)
             } else {
                 delivered += report.ids.count
@@ -90,7 +97,7 @@ package final class ProduceLoop {
         driver.perform(0) { client, now in client.flush(at: now) }
         // Who was interrupted waits a moment for what is under way, and not for a broker that may never come back.
         var giveUpAt = Instant.distantFuture
-        while !driver.machines[0].producer.isEmpty, now() < giveUpAt {
+        while !driver.machines[0].producer.isEmpty, now() < giveUpAt, !cannotConnect {
             if driver.isInterrupted, giveUpAt == .distantFuture { giveUpAt = now().adding(milliseconds: 3000) }
             driver.turn(until: giveUpAt)
             collect()

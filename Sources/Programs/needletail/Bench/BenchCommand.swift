@@ -43,14 +43,14 @@ struct BenchProduce: ParsableCommand {
     func run() throws {
         let names = try topics.prepare(connection)
         let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: false)
+        let settings = try connection.settings(clientID: "needletail-bench")
         let clients = (0..<producing.producers).map { index in
-            let settings = connection.settings(clientID: "needletail-bench")
-            return BenchClient.producer(
+            BenchClient.producer(
                 producing.likeClient
                     ? ClientLoad(plan, index: index, cluster: settings) : ProduceLoad(plan, index: index, cluster: settings))
         }
-        let run = BenchRun(
-            kind: "produce", clients: clients, timing: timing, reporting: reporting,
+        let run = try BenchRun(
+            kind: "produce", clients: clients, connection: connection, timing: timing, reporting: reporting,
             recordBytes: plan.bytesPerRecord)
         try run.execute()
         try topics.cleanUp(connection)
@@ -81,8 +81,8 @@ struct BenchConsume: ParsableCommand {
         let names = try topics.prepare(connection)
         let clients = try consuming.clients(
             connection, names, start: .beginning, rewinds: timing.duration != nil, readsTimes: false)
-        let run = BenchRun(
-            kind: "consume", clients: clients, timing: timing, reporting: reporting, recordBytes: nil)
+        let run = try BenchRun(
+            kind: "consume", clients: clients, connection: connection, timing: timing, reporting: reporting, recordBytes: nil)
         try run.execute()
         try run.report(
             options: connection.described + topics.described + consuming.described + timing.described)
@@ -117,12 +117,13 @@ struct BenchEndToEnd: ParsableCommand {
         let names = try topics.prepare(connection)
         let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: true)
         var clients = try consuming.clients(connection, names, start: .end, rewinds: false, readsTimes: true)
+        let settings = try connection.settings(clientID: "needletail-bench")
         clients += (0..<producing.producers).map { index in
             BenchClient.producer(
-                ProduceLoad(plan, index: index, cluster: connection.settings(clientID: "needletail-bench")))
+                ProduceLoad(plan, index: index, cluster: settings))
         }
-        let run = BenchRun(
-            kind: "end-to-end", clients: clients, timing: timing, reporting: reporting,
+        let run = try BenchRun(
+            kind: "end-to-end", clients: clients, connection: connection, timing: timing, reporting: reporting,
             recordBytes: plan.bytesPerRecord)
         try run.execute()
         try topics.cleanUp(connection)

@@ -115,11 +115,12 @@ struct BenchConsuming: ParsableArguments {
         plan.readsTimes = readsTimes
         plan.rewinds = rewinds
         plan.startsAtEnd = start == .end
+        let settings = try connection.settings(clientID: "needletail-bench")
         return (0..<consumers).map { index in
             let count = min(consumers, max(1, places.count))
             let mine = places.enumerated().filter { $0.offset % count == index % count }.map(\.element)
             return .consumer(
-                ConsumeLoad(plan, places: mine, cluster: connection.settings(clientID: "needletail-bench")))
+                ConsumeLoad(plan, places: mine, cluster: settings))
         }
     }
 }

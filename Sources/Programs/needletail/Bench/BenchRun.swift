@@ -28,14 +28,14 @@ final class BenchRun {
     private let showsProgress: Bool
 
     init(
-        kind: String, clients: [BenchClient], timing: BenchTiming, reporting: BenchReporting,
+        kind: String, clients: [BenchClient], connection: ConnectionOptions, timing: BenchTiming, reporting: BenchReporting,
         recordBytes: Int?
-    ) {
+    ) throws {
         self.kind = kind
         self.timing = timing
         self.reporting = reporting
         self.recordBytes = recordBytes
-        loop = BenchLoop(clients, isEndToEnd: kind == "end-to-end", records: timing.records)
+        loop = BenchLoop(clients, tls: try connection.config.load().kafkaTLS, isEndToEnd: kind == "end-to-end", records: timing.records)
         showsProgress = reporting.progress ?? (isatty(2) == 1)
         // Large buffers come and go all the time: they must not be mapped and unmapped each time.
         nt_keep_freed_memory()
@@ -65,6 +65,7 @@ final class BenchRun {
         for index in clients.indices { driver.with(index) { _, _ in } }
         let limit = now().adding(milliseconds: 30_000)
         while !clients.allSatisfy(\.isReady) {
+            try requireAccess()
             if let reason = clients.compactMap(\.unreachable).first {
                 throw Failure.unavailable(reason)
             }
@@ -75,6 +76,15 @@ final class BenchRun {
                     "the topics are not ready after 30 s\(errors.isEmpty ? "" : ": " + errors)")
             }
             driver.turn(until: limit)
+        }
+    }
+
+    /// Ends a run that can only collect the same error.
+    private func requireAccess() throws {
+        if let failure = driver.handshakeFailure ?? clients.compactMap(\.authenticationFailure).first { throw Failure.failed(failure) }
+        let errors = clients.flatMap { $0.tally.errors.keys }
+        if let denial = ErrorCode.authorizationFailures.first(where: { code in errors.contains { $0.hasPrefix(code.name) } }) {
+            throw Failure.failed(brokerProblem(denial, nil))
         }
     }
 
@@ -101,7 +111,8 @@ final class BenchRun {
     private func run(until limit: Instant, _ phase: String) throws {
         var isOver = loop.isOver
         while now() < limit, !isOver {
-            isOver = loop.run(until: showsProgress ? min(limit, nextProgress) : limit)
+            isOver = loop.run(until: min(limit, showsProgress ? nextProgress : now().adding(milliseconds: 500)))
+            try requireAccess()
             if driver.isInterrupted {
                 isInterrupted = true
                 break

@@ -1,5 +1,6 @@
 import Admin
 import ArgumentParser
+import Authentication
 import Client
 import ClientRuntime
 import Messages
@@ -8,7 +9,9 @@ import Vocabulary
 typealias Described = [(String, JSON)]
 
 extension ConnectionOptions {
-    var described: Described { [("bootstrap", .string(bootstrap))] }
+    var described: Described {
+        get throws { [("bootstrap", .string(try servers())), ("securityProtocol", .string(try config.load().securityProtocol.rawValue))] }
+    }
 }
 
 /// Which topics carry the load.
@@ -42,7 +45,7 @@ struct BenchTopics: ParsableArguments {
 
     /// Makes the topics if asked to, and waits until every partition has a leader.
     func prepare(_ connection: ConnectionOptions) throws -> [String] {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         if createTopic {
             try delete(session)
             try create(session)
@@ -54,6 +57,9 @@ struct BenchTopics: ParsableArguments {
                 return topic.partitions.isEmpty || topic.partitions.contains { $0.leader == .none }
             }
             if open.isEmpty { return names }
+            for name in open {
+                if let error = view.topics[name]?.error, error.isAuthorizationFailure { throw Failure.failed(topicProblem(name, error, nil)) }
+            }
             if !createTopic,
                 let name = open.first(where: { view.topics[$0]?.error == .unknownTopicOrPartition })
             {
@@ -68,7 +74,10 @@ struct BenchTopics: ParsableArguments {
     }
 
     private func delete(_ session: AdminSession) throws {
-        _ = try asking { try session.call(AdminRequests.deleteTopics(names), versionMax: 5) }
+        let response = try asking { try session.call(AdminRequests.deleteTopics(names), versionMax: 5) }
+        for topic in response.responses where ErrorCode.of(topic.errorCode).isAuthorizationFailure {
+            throw Failure.failed("topic \(topic.name ?? "?"): \(brokerProblem(.of(topic.errorCode), nil, needs: "delete on the topic"))")
+        }
     }
 
     /// A topic of that name may take a moment to be gone.
@@ -86,7 +95,7 @@ struct BenchTopics: ParsableArguments {
             let code = ErrorCode.of(first.errorCode)
             let passes = code == .topicAlreadyExists || code.isRetriable
             if !passes || attempt > 50 {
-                throw Failure.failed("topic \(first.name): \(ClientError.broker(code, first.errorMessage))")
+                throw Failure.failed("topic \(first.name): \(brokerProblem(code, first.errorMessage))")
             }
             if attempt > 0, bad.allSatisfy({ ErrorCode.of($0.errorCode) == .topicAlreadyExists }),
                 bad.count < names.count

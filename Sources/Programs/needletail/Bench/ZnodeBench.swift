@@ -50,11 +50,11 @@ struct BenchZnode: ParsableCommand {
         plan.inFlightMax = inFlight
         plan.nodes = nodes
         plan.keepsNodes = keep
-        let session = ZnodeSession(service)
+        let session = try ZnodeSession(service)
         let made = try session.call(.create(CreateRequest(path: path)))
         session.close()
         guard case .created = made else { throw ZnodeText.unexpected(made, path) }
-        let run = ZnodeRun(self, plan)
+        let run = try ZnodeRun(self, plan)
         do { try run.execute() } catch {
             deleteNodes()
             throw error
@@ -67,7 +67,7 @@ struct BenchZnode: ParsableCommand {
     ///
     /// A failure has its line, but changes nothing of the result.
     private func deleteNodes() {
-        let session = ZnodeSession(service)
+        guard let session = try? ZnodeSession(service) else { return }
         defer { session.close() }
         guard let (_, code) = try? ZnodeSubtree.delete(path, session) else { return }
         if code != .ok { complain("error: \(path) could not be deleted: \(ZnodeText.explain(code))") }

@@ -20,12 +20,12 @@ final class ZnodeRun {
     private(set) var ownCPU = 0.0
     private(set) var isInterrupted = false
 
-    init(_ command: BenchZnode, _ plan: ZnodePlan) {
+    init(_ command: BenchZnode, _ plan: ZnodePlan) throws {
         self.command = command
-        loop = ZnodeLoop(
+        loop = try ZnodeLoop(
             (0..<command.clients).map { index in
-                ZnodeLoad(plan, index: index, client: command.service.settings(index: index))
-            })
+                ZnodeLoad(plan, index: index, client: try command.service.settings(index: index))
+            }, tls: command.service.config.load().zookeeperTLS)
         showsProgress = command.reporting.progress ?? (isatty(2) == 1)
         nt_keep_freed_memory()
     }

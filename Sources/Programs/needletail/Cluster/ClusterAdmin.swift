@@ -1,22 +1,38 @@
 import ArgumentParser
+import Authentication
+import Client
 
 /// Where a broker's HTTP is, for wishes that Kafka's protocol has no words for.
 struct HTTPOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("A broker's HTTP listener.", valueName: "host:port"))
+    @Option(help: ArgumentHelp("A broker's HTTP listener. Without http:// or https://, it uses TLS if --command-config does.", valueName: "host:port"))
     var http = "127.0.0.1:8080"
+
+    @OptionGroup var config: CommandConfigOption
 
     @Option(help: ArgumentHelp("Request timeout.", valueName: "ms"))
     var requestTimeout: Int64 = 30_000
 
+    private var scheme: String? { ["http://", "https://"].first(where: http.hasPrefix) }
+    private var place: HostAndPort? { HostAndPort(argument: String(http.dropFirst(scheme?.count ?? 0).prefix { $0 != "/" })) }
+
     func validate() throws {
-        if HostAndPort(argument: http) == nil { throw ValidationError("'\(http)' is not host:port.") }
+        if place == nil { throw ValidationError("'\(http)' is not host:port.") }
         if requestTimeout < 1 { throw ValidationError("--request-timeout must be at least 1.") }
     }
 
     /// - Throws: `ExitCode` after its line was printed.
     func post(_ path: String) throws -> String {
-        let place = HostAndPort(argument: http)!
-        let (status, body) = try HTTPPost.send(to: place, path, timeoutMs: requestTimeout)
+        let client = try config.load()
+        let usesTLS = scheme.map { $0 == "https://" } ?? client.securityProtocol.usesTLS
+        // Unlike SCRAM, HTTP sends the password itself, so credentials that are meant for TLS stay within it.
+        let withholdsCredentials = client.securityProtocol.usesTLS && !usesTLS
+        let (status, body) = try HTTPPost.send(
+            to: Endpoint(host: place!.host, port: Int32(place!.port)), path, tls: usesTLS ? client.requiredTLS() : nil,
+            authorization: withholdsCredentials ? nil : client.credentials?.httpAuthorization(), timeoutMs: requestTimeout)
+        if status == 401 || status == 403 {
+            let remedy = withholdsCredentials ? "credentials for SASL_SSL are not sent without TLS" : "check the credentials in --command-config"
+            throw Failure.failed("\(body.isEmpty ? "HTTP status \(status)" : body) (\(remedy))")
+        }
         guard status == 200 else { throw Failure.failed(body.isEmpty ? "the broker returned HTTP status \(status)" : body) }
         return body
     }

@@ -63,12 +63,12 @@ struct QuorumView {
 
     private init(_ response: DescribeQuorumResponse) throws {
         let code = ErrorCode.of(response.errorCode)
-        guard code == .none else { throw Failure.failed("\(ClientError.broker(code, response.errorMessage))") }
+        guard code == .none else { throw Failure.failed("\(brokerProblem(code, response.errorMessage))") }
         guard let partition = response.topics.first?.partitions.first else {
             throw Failure.failed("the DescribeQuorum response contains no partition")
         }
         let inner = ErrorCode.of(partition.errorCode)
-        guard inner == .none else { throw Failure.failed("\(ClientError.broker(inner, partition.errorMessage))") }
+        guard inner == .none else { throw Failure.failed("\(brokerProblem(inner, partition.errorMessage))") }
         self.partition = partition
         nodes = response.nodes
     }

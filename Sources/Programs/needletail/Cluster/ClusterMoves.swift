@@ -22,7 +22,7 @@ struct ClusterCordon: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
         guard brokers.contains(where: { $0.brokerId == id }) else {
             throw Failure.unavailable("broker \(id) is not registered; run 'needletail cluster brokers --fenced' to list the brokers")
@@ -49,7 +49,7 @@ struct ClusterDrain: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let cluster = try ClusterSurvey(session)
         let broker = cluster.brokers.first { $0.brokerId == id }
         // An unregistered broker can still be assigned replicas.
@@ -95,7 +95,7 @@ struct ClusterRebalance: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let cluster = try ClusterSurvey(session)
         let plan = BalancePlan(brokers: cluster.candidates(leaving: nil), partitions: cluster.partitions)
         if plan.moves.isEmpty { return print("the cluster is balanced") }
@@ -118,7 +118,7 @@ struct ClusterUnregister: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         // First, because without a quorum a dead broker is never fenced and would seem to run.
         let voter = try QuorumView(session).partition.voter(id)
         let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
@@ -129,7 +129,7 @@ struct ClusterUnregister: ParsableCommand {
         let response = try asking { try session.call(request, to: .any) }
         let code = ErrorCode.of(response.errorCode)
         guard code == .none || code == .brokerIdNotRegistered && voter != nil else {
-            throw Failure.failed("broker \(id): \(ClientError.broker(code, response.errorMessage))")
+            throw Failure.failed("broker \(id): \(brokerProblem(code, response.errorMessage))")
         }
         print("broker \(id) is unregistered")
         warnOfRemainingReplicas(in: view)
@@ -185,7 +185,7 @@ extension AdminSession {
     func succeed(_ request: IncrementalAlterConfigsRequest, at target: Cluster.Target = .controller) throws {
         let response = try asking { try call(request, to: target) }
         for result in response.responses where result.errorCode != 0 {
-            throw Failure.failed("\(result.resourceName): \(ClientError.broker(.of(result.errorCode), result.errorMessage))")
+            throw Failure.failed("\(result.resourceName): \(brokerProblem(.of(result.errorCode), result.errorMessage))")
         }
     }
 }

@@ -91,7 +91,7 @@ struct ClusterBrokers: ParsableCommand {
     @Flag(help: "Print one line of JSON per broker.") var json = false
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let response = try asking { try session.call(AdminRequests.describeCluster(includeFenced: fenced), to: .any) }
         var rows = [["broker", "address", "rack", "state"]]
         for broker in response.brokers.sorted(by: { $0.brokerId < $1.brokerId }) {

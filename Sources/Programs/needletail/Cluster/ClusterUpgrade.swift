@@ -31,7 +31,7 @@ struct ClusterUpgrade: ParsableCommand {
     }
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let survey = try VersionSurvey(session)
         let isPending = survey.finalized < Self.latest
         let applies = finalize && !dryRun

@@ -26,7 +26,7 @@ struct ClusterAddVoter: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         var addition = VoterAddition(of: id, directory: try directoryId.map(parseDirectory))
         var quorum = try QuorumView(session).partition
         let before = quorum.voter(id)?.replicaDirectoryId
@@ -88,7 +88,7 @@ struct ClusterRemoveVoter: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let directory = try directoryId.map(parseDirectory) ?? voter(id, session)
         try session.removeVoter(id, directory: directory, timeoutMs: connection.requestTimeout)
         print("broker \(id) is no longer a voter")
@@ -112,7 +112,7 @@ extension AdminSession {
             let code = ErrorCode.of(response.errorCode)
             if code == .none || code == .voterNotFound && mayBeGone { return }
             guard code.isRetriable, now() < limit else {
-                throw Failure.failed("broker \(id): cannot remove its vote: \(ClientError.broker(code, response.errorMessage))")
+                throw Failure.failed("broker \(id): cannot remove its vote: \(brokerProblem(code, response.errorMessage))")
             }
             try pause()
             // A leader that removes itself steps down, and its response may be lost.

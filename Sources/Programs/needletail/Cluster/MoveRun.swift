@@ -96,7 +96,7 @@ struct MoveRun {
         for topic in response.responses {
             // A topic that was deleted meanwhile is no failure.
             for answer in topic.partitions where answer.errorCode != 0 && ErrorCode.of(answer.errorCode) != .unknownTopicOrPartition {
-                throw Failure.failed("\(topic.name)-\(answer.partitionIndex): \(ClientError.broker(.of(answer.errorCode), answer.errorMessage))")
+                throw Failure.failed("\(topic.name)-\(answer.partitionIndex): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
             }
         }
     }
@@ -128,11 +128,20 @@ struct MoveRun {
         for broker in cluster.brokers where !broker.isFenced {
             let request = AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(broker.brokerId)"])
             let response = try asking { try session.call(request, to: .broker(BrokerID(broker.brokerId))) }
+            try requireAuthorized(response)
             found += response.results.map { throttle($0, Self.throttles.map { "\($0).rate" }, setBy: 2) }
         }
         if topics.isEmpty { return found }
         let response = try asking { try session.call(AdminRequests.describeTopicConfigs(topics), to: .any) }
+        try requireAuthorized(response)
         return found + response.results.map { throttle($0, Self.throttles.map { "\($0).replicas" }, setBy: 1) }
+    }
+
+    /// A denied description looks as if no throttle were set, and restoring that would delete one.
+    private func requireAuthorized(_ response: DescribeConfigsResponse) throws {
+        for result in response.results where ErrorCode.of(result.errorCode).isAuthorizationFailure {
+            try requireSuccess(result.errorCode, needs: "describe-configs")
+        }
     }
 
     /// - Parameter source: Kafka's number for a value of the resource's own.

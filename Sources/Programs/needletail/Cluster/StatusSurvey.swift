@@ -19,7 +19,7 @@ struct StatusSurvey {
     ]
 
     init(_ connection: ConnectionOptions) throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         self.session = session
         if connection.requestTimeout == ConnectionOptions.defaultTimeoutMs {
             try session.requireStartedBroker()
@@ -96,7 +96,13 @@ struct StatusSurvey {
         var responses: [Int32: Request.Response] = [:]
         for (id, result) in zip(brokers, results) {
             switch result {
-            case .success(let response): responses[id] = response
+            case .success(let response):
+                if let scoped = response as? any ClusterScopedResponse,
+                    ErrorCode.of(scoped.errorCode).isAuthorizationFailure
+                {
+                    try requireSuccess(scoped.errorCode, needs: "describe on the cluster")
+                }
+                responses[id] = response
             case .failure(let error): facts.unreachable[id] = "\(error)"
             }
         }

@@ -13,16 +13,21 @@ struct Dev: ParsableCommand {
             controller ports from --port plus 100. The data directory holds each broker's configuration file \
             and data. A broker that exits is reported, and is restarted only with --restart.
 
+            With --secure, every listener uses TLS, clients need SCRAM credentials, and ACLs apply. The first \
+            start creates a CA, the super user 'admin' and client properties in the data directory. Each start \
+            prints how to connect.
+
             Examples:
               needletail dev
               needletail dev --data /tmp/play --port 0
               needletail dev --brokers 3
+              needletail dev --secure
             """)
 
     @Option(
         name: .long,
         help:
-            "Data directory, created if missing. (default: needletail-data, or needletail-data-N for N brokers)",
+            "Data directory, created if missing. (default: needletail-data, followed by -N for N brokers, and by -secure)",
         completion: .directory)
     var data: String?
 
@@ -40,6 +45,9 @@ struct Dev: ParsableCommand {
     @Option(name: .long, help: "Number of broker processes, from 1 to 9.")
     var brokers = 1
 
+    @Flag(name: .long, help: "Enable TLS, SASL and ACLs, with generated credentials.")
+    var secure = false
+
     @Flag(name: .long, help: "Restart a broker that exits. Requires --brokers 2 or more.")
     var restart = false
 
@@ -55,20 +63,22 @@ struct Dev: ParsableCommand {
     func validate() throws {
         guard (1...9).contains(brokers) else { throw ValidationError("--brokers must be between 1 and 9.") }
         if restart, brokers == 1 { throw ValidationError("--restart requires --brokers 2 or more.") }
-        guard brokers > 1 else { return }
+        guard brokers > 1 || secure else { return }
         for assignment in override {
             let name = assignment.prefix { $0 != "=" }
             if DevCluster.chosenNames.contains(String(name)) {
-                throw ValidationError("'\(name)' is set automatically with --brokers. Remove the override.")
+                throw ValidationError("'\(name)' is set automatically with \(secure ? "--secure" : "--brokers"). Remove the override.")
             }
         }
     }
 
     func run() throws {
-        let directory = data ?? (brokers == 1 ? "needletail-data" : "needletail-data-\(brokers)")
-        if brokers > 1 {
+        let directory = data ?? (brokers == 1 ? "needletail-data" : "needletail-data-\(brokers)") + (secure ? "-secure" : "")
+        try DevSecurity.check(directory, isSecure: secure)
+        if brokers > 1 || secure {
             let cluster = DevCluster(
-                directory: directory, count: brokers, port: port, httpPort: httpPort, zookeeperPort: zookeeperPort, overrides: override)
+                directory: directory, count: brokers, port: port, httpPort: httpPort, zookeeperPort: zookeeperPort, overrides: override,
+                isSecure: secure)
             return try cluster.run(restarts: restart, logging)
         }
         if let count = DevCluster.count(in: directory) {

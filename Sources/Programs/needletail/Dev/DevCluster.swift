@@ -16,6 +16,7 @@ struct DevCluster {
     let httpPort: UInt16?
     let zookeeperPort: UInt16?
     let overrides: [String]
+    let isSecure: Bool
 
     /// Properties that differ from broker to broker.
     static let chosenNames: Set<String> = [
@@ -41,7 +42,8 @@ struct DevCluster {
     func run(restarts: Bool, _ logging: LoggingOptions) throws {
         let signals = StopSignals()
         nt_ignore_sigpipe()  // Whoever read the ready lines may be gone; the brokers go on.
-        try prepare()
+        var instructions = try prepare()
+        var ready: Set<Int> = []
         let supervisor = Supervisor(
             path: Self.program,
             programs: ids.map { id in
@@ -49,10 +51,15 @@ struct DevCluster {
                     name: "broker \(id)",
                     arguments: ["start", file(id), "--log-level", logging.logLevel.rawValue])
             },
-            restarts: restarts, isReadyLine: { $0.hasPrefix("needletail ready ") },
+            restarts: restarts, isReadyLine: { $0.hasPrefix(Self.readyPrefix) },
             report: { event in
                 switch event {
-                case .output(let line, _): writeLine(TerminalLine(relaying: line), to: STDOUT_FILENO)
+                case .output(let line, let index):
+                    writeLine(TerminalLine(relaying: line), to: STDOUT_FILENO)
+                    if line.hasPrefix(Self.readyPrefix) { ready.insert(index) }
+                    guard ready.count == count else { return }
+                    for line in instructions { writeLine(line, to: STDOUT_FILENO) }
+                    instructions = []
                 case .errors(let line, let index): writeLine(TerminalLine(relaying: "[\(index + 1)] \(line)"), to: STDERR_FILENO)
                 case .note(let line): writeLine("needletail: \(line)", to: STDERR_FILENO)
                 }
@@ -60,6 +67,8 @@ struct DevCluster {
         let code = supervisor.run(stops: signals.descriptor) { signals.take() }
         if code != 0 { throw ExitCode(code) }
     }
+
+    private static let readyPrefix = "needletail ready "
 
     /// By its name, so that `ps` shows it; by its descriptor where another has taken its place.
     private static var program: String {
@@ -71,37 +80,46 @@ struct DevCluster {
 
     // MARK: - The files
 
-    private func prepare() throws {
+    /// - Returns: the instructions for connecting to a secured cluster.
+    private func prepare() throws -> [TerminalLine] {
         if access("\(directory)/meta.properties", F_OK) == 0 {
             throw failure("\(directory) holds the data of a single broker; choose another directory with --data")
         }
         if let found = Self.count(in: directory), found != count {
             throw failure(
-                "\(directory) holds a cluster of \(found) brokers; start it with --brokers \(found), or choose another directory with --data"
+                "\(directory) holds a cluster of \(found) broker\(found == 1 ? "" : "s"); start it with --brokers \(found), or choose another directory with --data"
             )
         }
         guard mkdir(directory, 0o755) == 0 || errno == EEXIST else {
             throw failure("\(directory): \(String(cString: strerror(errno)))")
         }
         let ports = try Ports(self)
-        let properties = ids.map { self.properties(of: $0, ports) }
+        let security = isSecure ? try DevSecurity(in: directory) : nil
+        let properties = ids.map { self.properties(of: $0, ports, security) }
         // What the voters are to know each other by stands in the files before they are told. Files that are there are written
         // anew only when the directories are ours: the cluster may be running.
         for (id, properties) in zip(ids, properties) where access(file(id), F_OK) != 0 {
             try write(properties, to: file(id))
         }
         do throws(SettingsProblems) {
-            try format(properties)
+            try format(properties, security)
         } catch {
             for problem in error.problems { writeLine("needletail: \(problem)", to: STDERR_FILENO) }
             throw ExitCode.failure
         }
         for (id, properties) in zip(ids, properties) { try write(properties, to: file(id)) }
+        guard let security else { return [] }
+        let clients = DevClients(
+            security, bootstrap: ports.clients.map(Self.address).joined(separator: ","),
+            zookeeper: Self.address(ports.zookeeper[0]), http: Self.address(ports.http[0]))
+        try clients.writeProperties()
+        return clients.instructions
     }
 
-    private func format(_ properties: [Properties]) throws(SettingsProblems) {
+    private func format(_ properties: [Properties], _ security: DevSecurity?) throws(SettingsProblems) {
         var format = StorageFormat()
         format.ignoresFormatted = true
+        security?.addUsers(to: &format)
         var generator = SystemRandomNumberGenerator()
         let members = try zip(ids, properties).map { id, properties throws(SettingsProblems) in
             StorageFormat.Member(file: file(id), settings: try BrokerSettings(properties))
@@ -109,16 +127,18 @@ struct DevCluster {
         _ = try format.run(members, using: &generator)
     }
 
-    private func properties(of id: Int, _ ports: Ports) -> Properties {
+    private static func address(_ port: UInt16) -> String { "127.0.0.1:\(port)" }
+
+    private func properties(of id: Int, _ ports: Ports, _ security: DevSecurity?) -> Properties {
         var properties = Properties()
-        func address(_ port: UInt16) -> String { "127.0.0.1:\(port)" }
+        let address = Self.address
         let place = id - 1
         let voters = ids.map { "\($0)@\(address(ports.controllers[$0 - 1]))" }.joined(separator: ",")
         for assignment in overrides { properties.override(assignment) }
         properties.setDefault("node.id", "\(id)")
         properties.setDefault(
             "listeners",
-            "PLAINTEXT://\(address(ports.clients[place])),CONTROLLER://\(address(ports.controllers[place]))")
+            "\(isSecure ? DevSecurity.listener : "PLAINTEXT")://\(address(ports.clients[place])),CONTROLLER://\(address(ports.controllers[place]))")
         properties.setDefault("controller.listener.names", "CONTROLLER")
         properties.setDefault("controller.quorum.voters", voters)
         properties.setDefault("http.listener", address(ports.http[place]))
@@ -127,12 +147,13 @@ struct DevCluster {
         properties.setDefault("group.initial.rebalance.delay.ms", "0")
         properties.setDefault("default.replication.factor", "\(min(3, count))")
         properties.setDefault("min.insync.replicas", count < 3 ? "1" : "2")
+        for (name, value) in security?.brokerProperties ?? [] { properties.setDefault(name, value) }
         return properties
     }
 
     private func write(_ properties: Properties, to path: String) throws {
-        let text = "# Written by 'needletail dev --brokers \(count)' at each start.\n" + properties.text
-        let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o644)
+        let text = "# Written by 'needletail dev --brokers \(count)\(isSecure ? " --secure" : "")' at each start.\n" + properties.text
+        let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, isSecure ? 0o600 : 0o644)
         guard descriptor >= 0, writeAll(descriptor, Array(text.utf8)) else {
             throw failure("\(path): \(String(cString: strerror(errno)))")
         }

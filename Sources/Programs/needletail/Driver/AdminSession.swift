@@ -11,11 +11,16 @@ final class AdminSession {
     private let driver: SocketDriver<AdminClient>
     private let timeoutMs: Int64
     private let bootstrap: String
+    /// While set, a failed TLS handshake or authentication fails only the calls to that broker.
+    private var toleratesRefusals = false
 
-    init(_ options: ConnectionOptions, clientID: String = "needletail-admin") {
-        driver = SocketDriver([AdminClient(options.settings(clientID: clientID))])
+    /// - Parameter requiredClientID: overrides even the `client.id` of `--command-config`.
+    init(_ options: ConnectionOptions, clientID: String = "needletail-admin", requiredClientID: String? = nil) throws {
+        var settings = try options.settings(clientID: clientID)
+        settings.clientID = requiredClientID ?? settings.clientID
+        driver = SocketDriver([AdminClient(settings)], tls: try options.config.load().kafkaTLS)
         timeoutMs = options.requestTimeout
-        bootstrap = options.bootstrap
+        bootstrap = try options.servers()
     }
 
     var view: ClusterView { driver.machines[0].cluster.view }
@@ -45,10 +50,26 @@ final class AdminSession {
         let limit = now().adding(milliseconds: timeoutMs + 1_000)
         while true {
             if let result = driver.with(0, { client, _ in client.take(token) }) {
-                return try result.get().read(as: Request.Response.self)
+                return try Self.authorized(result.get().read(as: Request.Response.self))
             }
             try turn(until: limit)
         }
+    }
+
+    /// - Returns: nil if the call fails, for reports that can do without one broker's response.
+    func callIfReachable<Request: RequestMessage>(
+        _ request: Request, to target: Cluster.Target, versionMax: Int16
+    ) -> Request.Response? {
+        toleratesRefusals = true
+        defer { toleratesRefusals = false }
+        return try? call(request, to: target, versionMax: versionMax)
+    }
+
+    private static func authorized<Response>(_ response: Response) throws -> Response {
+        guard let code = (response as? any ClusterScopedResponse).map({ ErrorCode.of($0.errorCode) }), code.isAuthorizationFailure else {
+            return response
+        }
+        throw ClientError.broker(code, nil)
     }
 
     /// Sends a request to several brokers at once. One that does not respond in time yields `.timedOut`.
@@ -57,6 +78,8 @@ final class AdminSession {
         _ request: Request, to targets: [Cluster.Target], withinMs: Int64
     ) throws -> [Result<Request.Response, ClientError>] {
         if driver.machines[0].cluster.viewAge == 0 { try refresh() }
+        toleratesRefusals = true
+        defer { toleratesRefusals = false }
         let tokens = driver.with(0) { client, now in targets.map { client.ask(MessageCall(request), of: $0, at: now) } }
         var answers: [Int: Result<AdminClient.Answer, ClientError>] = [:]
         var limit = now().adding(milliseconds: withinMs)
@@ -110,6 +133,13 @@ final class AdminSession {
     private func poll(until limit: Instant) throws {
         driver.turn(until: limit)
         if driver.isInterrupted { throw ExitCode(130) }
+        if toleratesRefusals {
+            driver.handshakeFailure = nil
+        } else if driver.machines[0].cluster.viewAge == 0 {
+            try driver.requireAccess(driver.machines[0].cluster)
+        } else if let failure = driver.handshakeFailure {
+            throw Failure.failed(failure)
+        }
         if let reason = driver.machines[0].cluster.unreachable {
             throw Failure.unavailable(reason)
         }

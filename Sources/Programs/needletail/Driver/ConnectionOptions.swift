@@ -1,14 +1,17 @@
 import ArgumentParser
 import Client
 import ClientRuntime
-import Glibc
 
 /// Where the cluster is, for every command that talks to one.
 struct ConnectionOptions: ParsableArguments {
     @Option(
         name: [.customShort("b"), .long],
-        help: ArgumentHelp("Comma-separated bootstrap brokers. NEEDLETAIL_BOOTSTRAP sets the default.", valueName: "host:port"))
-    var bootstrap = getenv("NEEDLETAIL_BOOTSTRAP").map { String(cString: $0) } ?? "127.0.0.1:9092"
+        help: ArgumentHelp(
+            "Comma-separated bootstrap brokers. (default: bootstrap.servers of --command-config, $NEEDLETAIL_BOOTSTRAP, or 127.0.0.1:9092)",
+            valueName: "host:port"))
+    var bootstrap: String?
+
+    @OptionGroup var config: CommandConfigOption
 
     @Option(help: ArgumentHelp("Timeout for each request.", valueName: "ms"))
     var requestTimeout: Int64 = ConnectionOptions.defaultTimeoutMs
@@ -16,15 +19,32 @@ struct ConnectionOptions: ParsableArguments {
     static let defaultTimeoutMs: Int64 = 30_000
 
     func validate() throws {
-        if Endpoint.list(bootstrap) == nil {
+        if let bootstrap = bootstrap ?? Self.environmentBootstrap, Endpoint.list(bootstrap) == nil {
             throw ValidationError("'\(bootstrap)' is not host:port or a comma-separated list of them.")
         }
         if requestTimeout < 1 { throw ValidationError("--request-timeout must be at least 1.") }
     }
 
-    func settings(clientID: String) -> Cluster.Settings {
-        var settings = Cluster.Settings(bootstrap: Endpoint.list(bootstrap) ?? [])
-        settings.clientID = clientID
+    private static var environmentBootstrap: String? { environmentValue("NEEDLETAIL_BOOTSTRAP") }
+
+    /// The command line takes precedence over the environment, also when it only names a file.
+    func servers() throws -> String {
+        let configured = try config.load().bootstrap
+        let candidates = [bootstrap, config.commandConfig == nil ? nil : configured, Self.environmentBootstrap, configured]
+        return candidates.compactMap { $0 }.first ?? "127.0.0.1:9092"
+    }
+
+    /// The arguments that send a suggested command to the same cluster.
+    var arguments: [String] {
+        (bootstrap.map { ["--bootstrap", $0] } ?? []) + (config.commandConfig.map { ["--command-config", $0] } ?? [])
+    }
+
+    /// - Parameter clientID: used unless the properties have a `client.id`.
+    func settings(clientID: String) throws -> Cluster.Settings {
+        let client = try config.load()
+        var settings = Cluster.Settings(bootstrap: Endpoint.list(try servers()) ?? [])
+        settings.clientID = client.clientID ?? clientID
+        settings.sasl = try client.login()
         settings.requestTimeoutMs = requestTimeout
         settings.connectTimeoutMs = min(10_000, requestTimeout)
         prefetchAddresses(of: settings.bootstrap)

@@ -15,8 +15,8 @@ class CoordinatorSession {
     private var coordinators: [ExactText: BrokerID] = [:]
     private var hasAnswered = false
 
-    init(_ connection: ConnectionOptions, of kind: Kind, clientID: String = "needletail-admin") {
-        session = AdminSession(connection, clientID: clientID)
+    init(_ connection: ConnectionOptions, of kind: Kind, clientID: String = "needletail-admin") throws {
+        session = try AdminSession(connection, clientID: clientID)
         timeoutMs = connection.requestTimeout
         self.kind = kind
     }
@@ -30,6 +30,8 @@ class CoordinatorSession {
                 if version >= 4 { request.key = "" } else { request.coordinatorKeys = [] }
             }
         }
+        let error = ErrorCode.of(response.coordinators.first?.errorCode ?? response.errorCode)
+        if error.isAuthorizationFailure { throw ClientError.broker(error, nil) }
         let id = BrokerID(response.coordinators.first?.nodeId ?? response.nodeId)
         coordinators[name] = id
         return id

@@ -17,6 +17,20 @@ func printTable(_ rows: [[String]], indent: Int = 0) {
     }
 }
 
+/// Prints rows of text in columns that are aligned left.
+func printTextTable(_ rows: [[String]]) {
+    guard let header = rows.first else { return }
+    let cells = rows.map { $0.map { TerminalLine($0) } }
+    let widths = header.indices.map { column in cells.map { displayWidth(of: $0[column]) }.max() ?? 0 }
+    for row in cells {
+        var line = TerminalLine("")
+        for (cell, width) in zip(row.dropLast(), widths) {
+            line += cell + TerminalLine(String(repeating: " ", count: 2 + width - displayWidth(of: cell)))
+        }
+        print(line + row[row.count - 1])
+    }
+}
+
 /// Terminal columns, after Unicode Standard Annex 11. `wcwidth` would depend on the installed locales.
 private func displayWidth(of cell: TerminalLine) -> Int {
     cell.text.unicodeScalars.reduce(0) { $0 + columns(of: $1) }

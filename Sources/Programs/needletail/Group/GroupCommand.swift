@@ -60,7 +60,7 @@ struct GroupDelete: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() throws {
-        let session = GroupSession(connection)
+        let session = try GroupSession(connection)
         var failed = false
         for name in names {
             let error = try session.delete(name)

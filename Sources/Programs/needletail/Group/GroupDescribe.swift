@@ -20,7 +20,7 @@ struct GroupDescribe: ParsableCommand {
     @Flag(help: "Print one line of JSON per group.") var json = false
 
     func run() throws {
-        let session = GroupSession(connection)
+        let session = try GroupSession(connection)
         var failed = false
         for name in names {
             guard let group = try session.describe(name, history: history) else {

@@ -39,7 +39,7 @@ struct GroupLag: ParsableCommand {
     @Flag(help: "Print one line of JSON per partition.") var json = false
 
     func run() throws {
-        let session = GroupSession(connection)
+        let session = try GroupSession(connection)
         while true {
             let groups = names.isEmpty ? try session.list().map(\.id) : names
             // What its members read counts, too: a group that has committed nothing yet may never get to it.
@@ -140,7 +140,7 @@ extension GroupSession {
                 }
                 return topic
             }
-            guard let response = try? session.call(request, to: .broker(leader), versionMax: 7) else { continue }
+            guard let response = session.callIfReachable(request, to: .broker(leader), versionMax: 7) else { continue }
             for topic in response.topics {
                 for part in topic.partitions where part.errorCode == 0 {
                     found[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = part.offset
@@ -158,7 +158,7 @@ extension GroupSession {
             var open = places
             // An answer holds one batch at least; where batches are large it takes several.
             while !open.isEmpty {
-                guard let response = try? session.call(Self.fetch(open, offsets), to: .broker(leader), versionMax: 11) else { break }
+                guard let response = session.callIfReachable(Self.fetch(open, offsets), to: .broker(leader), versionMax: 11) else { break }
                 let before = found.count
                 for topic in response.responses {
                     for part in topic.partitions {

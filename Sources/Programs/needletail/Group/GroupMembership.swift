@@ -16,9 +16,9 @@ final class GroupMembership {
     private var nextHeartbeat = Instant(nanoseconds: 0)
     private var hasNews = false
 
-    init(_ group: String, topic: String, _ connection: ConnectionOptions) {
+    init(_ group: String, topic: String, _ connection: ConnectionOptions) throws {
         (self.group, self.topic) = (group, topic)
-        groups = GroupSession(connection, clientID: "needletail-consume")
+        groups = try GroupSession(connection, clientID: "needletail-consume")
     }
 
     /// Tells the broker that we are here, if it is time, and what we have.
@@ -67,7 +67,9 @@ final class GroupMembership {
     func commit(_ offsets: [Int32: Int64]) throws -> Bool {
         if offsets.isEmpty { return true }
         let wanted = Dictionary(uniqueKeysWithValues: offsets.map { (TopicPartition(topic: topic, partition: $0.key), $0.value) })
-        return try groups.commit(wanted, for: group, member: (id, epoch)).allSatisfy { $0.1 == .none }
+        let errors = try groups.commit(wanted, for: group, member: (id, epoch)).map(\.1)
+        if let denial = errors.first(where: \.isAuthorizationFailure) { throw Failure.failed(groupProblem(group, denial, nil)) }
+        return errors.allSatisfy { $0 == .none }
     }
 
     /// Others need not wait for our session's end.

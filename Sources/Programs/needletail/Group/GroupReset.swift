@@ -49,7 +49,7 @@ struct GroupReset: ParsableCommand {
     }
 
     func run() throws {
-        let groups = GroupSession(connection)
+        let groups = try GroupSession(connection)
         let committed = try groups.committed(name)
         let places = try places(groups, committed)
         if places.isEmpty { throw Failure.failed("group \(name) has no committed offsets; check its name, or specify --topic") }
@@ -57,7 +57,7 @@ struct GroupReset: ParsableCommand {
         if !dryRun {
             for (place, error) in try groups.commit(wanted, for: name) where error != .none {
                 let isInUse = error == .unknownMemberId || error == .illegalGeneration
-                throw Failure.failed(isInUse ? groupProblem(name, .nonEmptyGroup, nil) : "\(place): \(ClientError.broker(error, nil))")
+                throw Failure.failed(isInUse ? groupProblem(name, .nonEmptyGroup, nil) : "\(place): \(brokerProblem(error, nil))")
             }
         }
         if json {
@@ -81,7 +81,7 @@ struct GroupReset: ParsableCommand {
         let view = try asking { try groups.session.refresh(topics: topic) }
         var places: [TopicPartition] = []
         for name in topic {
-            guard let known = view.topics[name], known.error == .none else { throw Failure.failed(topicProblem(name, .unknownTopicOrPartition, nil)) }
+            guard let known = view.topics[name], known.error == .none else { throw Failure.failed(topicProblem(name, view.topics[name]?.error ?? .unknownTopicOrPartition, nil)) }
             let all = Array(0..<Int32(known.partitions.count))
             if let bad = partition.first(where: { !all.contains($0) }) { throw Failure.failed("topic \(name) has no partition \(bad); valid partitions are 0 to \(all.count - 1)") }
             places += (partition.isEmpty ? all : Set(partition).sorted()).map { TopicPartition(topic: name, partition: $0) }

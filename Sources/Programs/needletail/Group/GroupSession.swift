@@ -9,7 +9,7 @@ func groupProblem(_ name: String, _ code: ErrorCode, _ message: String?) -> Stri
     switch code {
     case .groupIdNotFound: "group \(name) does not exist; run 'needletail group list' to list the groups"
     case .nonEmptyGroup: "group \(name) has active members; stop them first, or wait for the sessions of crashed members to expire"
-    default: "group \(name): \(ClientError.broker(code, message))"
+    default: "group \(name): \(brokerProblem(code, message))"
     }
 }
 
@@ -23,7 +23,7 @@ final class GroupSession: CoordinatorSession {
         let coordinator: BrokerID
     }
 
-    init(_ connection: ConnectionOptions, clientID: String = "needletail-admin") { super.init(connection, of: .groups, clientID: clientID) }
+    init(_ connection: ConnectionOptions, clientID: String = "needletail-admin") throws { try super.init(connection, of: .groups, clientID: clientID) }
 
     func list() throws -> [Listed] {
         var found: [Listed] = []

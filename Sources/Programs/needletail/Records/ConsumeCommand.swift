@@ -88,14 +88,14 @@ struct ConsumeCommand: ParsableCommand {
         // A group's offset may have gone with old records.
         settings.outOfRange = group == nil ? nil : .beginning
         if !follow { settings.patienceMs = connection.requestTimeout }
-        let cluster = connection.settings(clientID: "needletail-consume")
+        let cluster = try connection.settings(clientID: "needletail-consume")
         let loop = ConsumeLoop(
-            ConsumerClient(cluster: cluster, consumer: settings), topic: topic, format: format,
-            countMax: count)
+            ConsumerClient(cluster: cluster, consumer: settings), tls: try connection.config.load().kafkaTLS,
+            topic: topic, format: format, countMax: count)
         let places = try loop.places(partition)
         if let group {
             guard let first = places.first else { return }
-            let membership = GroupMembership(group, topic: topic, connection)
+            let membership = try GroupMembership(group, topic: topic, connection)
             try GroupConsumption(loop, membership, topic: topic, from: try start(of: first), until: follow ? .never : .atEnd).run()
             if verbose { complain("\(loop.printed) records from \(topic)") }
             return

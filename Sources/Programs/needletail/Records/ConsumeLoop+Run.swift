@@ -23,6 +23,7 @@ extension ConsumeLoop {
                 // A topic just created may not be known everywhere yet; one that is unknown thrice is not there.
                 if unknowns >= 3 || !known.error.isRetriable { throw missing(known.error) }
             }
+            try driver.requireAccess(cluster)
             if let reason = cluster.unreachable {
                 throw Failure.unavailable(reason)
             }
@@ -56,6 +57,7 @@ extension ConsumeLoop {
             throw Failure.failed(
                 "\(error.place): the records after offset \(error.from) cannot be read: \(error.cause)")
         }
+        try driver.requireAccess(driver.machines[0].cluster)
     }
 
     func run() throws {
@@ -82,6 +84,6 @@ extension ConsumeLoop {
             return
                 "offset out of range; run 'needletail topic describe \(Escape.shellWord(topic))' to see the start and end offsets"
         }
-        return "\(error)"
+        return error.explained(needs: "read on the topic")
     }
 }

@@ -68,13 +68,14 @@ struct ProduceCommand: ParsableCommand {
         settings.lingerMs = lingerMs
         settings.deliveryTimeoutMs = deliveryTimeout
         settings.seed = UInt64(truncatingIfNeeded: wallClock().milliseconds)
-        var cluster = connection.settings(clientID: "needletail-produce")
+        var cluster = try connection.settings(clientID: "needletail-produce")
         cluster.allowsTopicCreation = true
         let lines = LineReader(
             separator: keySeparator.map { Array($0.utf8) }, null: null.map { Array($0.utf8) },
             headers: header.map { .init(key: $0.name, value: Array($0.value.utf8)) }, partition: partition)
         let loop = ProduceLoop(
-            ProducerClient(cluster: cluster, producer: settings), topic: topic, lines: lines)
+            ProducerClient(cluster: cluster, producer: settings), tls: try connection.config.load().kafkaTLS,
+            topic: topic, lines: lines)
         try loop.run(isAcknowledged: acks != .none, quiet: quiet)
     }
 }

@@ -35,8 +35,11 @@ extension ProduceLoop {
                 break
             }
             if let error = cluster.view.topics[topic]?.error, error != .none, !error.isRetriable {
-                throw Failure.failed("topic \(topic): \(error.name)")
+                throw Failure.failed(
+                    "topic \(topic): \(brokerProblem(error, nil, needs: "write on the topic, and create if it is new"))"
+                )
             }
+            try driver.requireAccess(cluster)
             if let reason = cluster.unreachable {
                 throw Failure.unavailable(reason)
             }
@@ -53,7 +56,11 @@ extension ProduceLoop {
     }
 
     private func report(isAcknowledged: Bool, quiet: Bool) throws {
-        if let (place, error) = firstError { complain("error: \(place): \(error)") }
+        if let (place, error) = firstError {
+            complain("error: \(place): \(error.explained(needs: "write on the topic"))")
+        }
+        let refusal = driver.refusal(driver.machines[0].cluster)
+        if let refusal { complain("error: \(refusal)") }
         if lines.badLines > 0 {
             complain("error: \(count(lines.badLines, "line")) without the key separator")
         }
@@ -63,7 +70,7 @@ extension ProduceLoop {
             let records = count(delivered, "record")
             complain("\(records) \(did) to \(topic) (\(deliveredBytes) bytes)\(how), \(bad) not \(did)")
         }
-        if bad > 0 { throw ExitCode.failure }
+        if bad > 0 || refusal != nil { throw ExitCode.failure }
         if driver.isInterrupted { throw ExitCode(130) }
     }
 }

@@ -36,7 +36,7 @@ struct TopicAlter: ParsableCommand {
     }
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         if !config.isEmpty || !deleteConfig.isEmpty {
             let request = AdminRequests.alterTopicConfigs(
                 name, set: config.map { ($0.name, $0.value) }, delete: deleteConfig)

@@ -28,7 +28,7 @@ func topicProblem(_ name: String, _ code: ErrorCode, _ message: String?) -> Stri
     switch code {
     case .unknownTopicOrPartition: "topic \(name) does not exist; run 'needletail topic list' to list the topics"
     case .topicAlreadyExists: "topic \(name) already exists; use 'needletail topic alter' to change it"
-    default: "topic \(name): \(ClientError.broker(code, message))"
+    default: "topic \(name): \(brokerProblem(code, message))"
     }
 }
 

@@ -35,7 +35,7 @@ struct TopicCreate: ParsableCommand {
     }
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let request = AdminRequests.createTopics(
             names, partitions: partitions ?? -1, replicationFactor: replicationFactor ?? -1,
             configs: config.map { ($0.name, $0.value) }, validateOnly: validateOnly)
@@ -78,6 +78,6 @@ func count(_ number: Int, _ noun: String) -> String { "\(number) \(noun)\(number
 func asking<R>(_ body: () throws -> R) throws -> R {
     do { return try body() } catch let error as ClientError {
         if case .unreachable = error { throw Failure.unavailable("\(error); is the broker running?") }
-        throw Failure.failed("\(error)")
+        throw Failure.failed(error.explained())
     }
 }

@@ -25,7 +25,7 @@ struct TopicDescribe: ParsableCommand {
     @Flag(help: "Show only partitions without a leader.") var unavailable = false
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let view = try asking { try session.refresh(topics: names.isEmpty ? nil : names) }
         let wanted = names.isEmpty ? view.sortedTopics.filter { !$0.topic.isInternal }.map(\.name) : names
         var failed = false
@@ -66,6 +66,9 @@ struct TopicDescribe: ParsableCommand {
         let response = try asking { try session.call(AdminRequests.describeTopicConfigs(names), to: .any) }
         var result: [String: [Config]] = [:]
         for answer in response.results {
+            if ErrorCode.of(answer.errorCode).isAuthorizationFailure {
+                complain("warning: the configuration of \(answer.resourceName) is not shown, which needs describe-configs on the topic")
+            }
             // Source 1 is "set on the topic"; 5 is Kafka's own default.
             result[answer.resourceName] = answer.configs.filter { allConfigs || $0.configSource == 1 }
                 .sorted { $0.name < $1.name }
@@ -100,7 +103,7 @@ struct TopicDescribe: ParsableCommand {
             var request = ListOffsetsRequest()
             request.replicaId = -1
             request.topics = byLeader[leader]!
-            guard let response = try? session.call(request, to: .broker(leader), versionMax: 7) else {
+            guard let response = session.callIfReachable(request, to: .broker(leader), versionMax: 7) else {
                 continue
             }
             for topic in response.topics {

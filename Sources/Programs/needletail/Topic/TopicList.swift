@@ -57,7 +57,7 @@ struct TopicDelete: ParsableCommand {
     }
 
     func run() throws {
-        let session = force ? AdminSession(connection, clientID: InternalTopic.forceDeleteClientID) : AdminSession(connection)
+        let session = try force ? AdminSession(connection, requiredClientID: InternalTopic.forceDeleteClientID) : AdminSession(connection)
         let response = try asking { try session.call(AdminRequests.deleteTopics(names), versionMax: 5) }
         var failed = false
         for topic in response.responses {

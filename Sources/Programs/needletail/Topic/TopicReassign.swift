@@ -38,7 +38,7 @@ struct TopicReassign: ParsableCommand {
     }
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let view = try asking { try session.refresh(topics: [name]) }
         guard let topic = view.topics[name], topic.error == .none else {
             throw Failure.failed(topicProblem(name, view.topics[name]?.error ?? .unknownTopicOrPartition, nil))
@@ -47,7 +47,7 @@ struct TopicReassign: ParsableCommand {
         let request = AdminRequests.reassign(name, chosen, to: replicas.flatMap(ids))
         let response = try asking { try session.call(request) }
         for answer in response.responses.flatMap(\.partitions) where answer.errorCode != 0 {
-            throw Failure.failed("\(name)-\(answer.partitionIndex): \(ClientError.broker(.of(answer.errorCode), answer.errorMessage))")
+            throw Failure.failed("\(name)-\(answer.partitionIndex): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
         }
         if wait { try waitUntilDone(session, chosen) }
         guard let replicas else { return print("\(name): reassignment cancelled") }
@@ -93,7 +93,7 @@ struct TopicElect: ParsableCommand {
     @Flag(help: "Elect an out-of-sync replica for partitions without a leader. May lose committed records.") var unclean = false
 
     func run() throws {
-        let session = AdminSession(connection)
+        let session = try AdminSession(connection)
         let view = try asking { try session.refresh(topics: names.isEmpty ? nil : names) }
         let wanted = names.isEmpty ? view.sortedTopics.map(\.name) : names
         for name in wanted where view.topics[name]?.error != ErrorCode.none {
@@ -101,11 +101,11 @@ struct TopicElect: ParsableCommand {
         }
         let request = AdminRequests.elect(wanted.map { ($0, view.topics[$0]!.partitions.count) }, unclean: unclean)
         let response = try asking { try session.call(request) }
-        guard response.errorCode == 0 else { throw Failure.failed("\(ClientError.broker(.of(response.errorCode), nil))") }
+        guard response.errorCode == 0 else { throw Failure.failed("\(brokerProblem(.of(response.errorCode), nil))") }
         let answers = response.replicaElectionResults.flatMap { topic in topic.partitionResult.map { (topic.topic, $0) } }
         let elected = answers.filter { $0.1.errorCode == 0 }
         for (topic, answer) in answers where answer.errorCode != 0 && ErrorCode.of(answer.errorCode) != .electionNotNeeded {
-            complain("\(topic)-\(answer.partitionId): \(ClientError.broker(.of(answer.errorCode), answer.errorMessage))")
+            complain("\(topic)-\(answer.partitionId): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
         }
         print("elected a new leader for \(count(elected.count, "partition"))")
         // Skipping a preferred replica that is out of sync is documented behavior, though Kafka's tool fails on it.

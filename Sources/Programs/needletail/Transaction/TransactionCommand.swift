@@ -46,7 +46,7 @@ struct TransactionList: ParsableCommand {
     }
 
     func run() throws {
-        let session = TransactionSession(connection)
+        let session = try TransactionSession(connection)
         if hanging { return show(try session.hanging(in: topic.isEmpty ? nil : topic, silentForMs: Int64(silentFor) * 60_000)) }
         let found = try session.list(states: state, pattern: pattern)
         if json {
@@ -103,7 +103,7 @@ struct TransactionDescribe: ParsableCommand {
     @Flag(help: "Print one JSON object per line.") var json = false
 
     func run() throws {
-        let session = TransactionSession(connection)
+        let session = try TransactionSession(connection)
         var failed = false
         for id in ids {
             let found = try session.describe(id)
@@ -160,7 +160,7 @@ struct TransactionAbort: ParsableCommand {
     }
 
     func run() throws {
-        let session = TransactionSession(connection)
+        let session = try TransactionSession(connection)
         if let id {
             try session.abort(id)
             print("aborted the open transaction of \(id) and fenced its producer")

@@ -6,7 +6,7 @@ import Vocabulary
 func transactionProblem(_ id: String, _ code: ErrorCode) -> String {
     switch code {
     case .transactionalIdNotFound: "transactional id \(id) does not exist; run 'needletail transaction list' to list the ids"
-    default: "transactional id \(id): \(ClientError.broker(code, nil))"
+    default: "transactional id \(id): \(brokerProblem(code, nil))"
     }
 }
 
@@ -28,7 +28,7 @@ final class TransactionSession: CoordinatorSession {
         let coordinator: BrokerID
     }
 
-    init(_ connection: ConnectionOptions) { super.init(connection, of: .transactions) }
+    init(_ connection: ConnectionOptions) throws { try super.init(connection, of: .transactions) }
 
     func list(states: [String] = [], producers: [Int64] = [], pattern: String? = nil) throws -> [Listed] {
         var request = ListTransactionsRequest()
@@ -41,7 +41,7 @@ final class TransactionSession: CoordinatorSession {
             if response.errorCode == ErrorCode.policyViolation.rawValue {
                 throw Failure.failed("broker \(broker) has too many transactional ids for one response; filter them with --pattern or --state")
             }
-            if response.errorCode != 0 { throw Failure.failed("broker \(broker): \(ClientError.broker(.of(response.errorCode), nil))") }
+            if response.errorCode != 0 { throw Failure.failed("broker \(broker): \(brokerProblem(.of(response.errorCode), nil))") }
             found += response.transactionStates.map {
                 Listed(id: $0.transactionalId, state: $0.transactionState, producerID: $0.producerId, coordinator: broker)
             }
@@ -82,7 +82,12 @@ final class TransactionSession: CoordinatorSession {
             (topic.name, topic.partitionIndexes) = (name, places.map(\.partition))
             return topic
         }
-        return try session.call(request, to: .broker(leader)).topics.flatMap { topic in
+        let topics = try session.call(request, to: .broker(leader)).topics
+        for topic in topics {
+            guard let denial = topic.partitions.lazy.map({ ErrorCode.of($0.errorCode) }).first(where: \.isAuthorizationFailure) else { continue }
+            throw Failure.failed("topic \(topic.name): \(brokerProblem(denial, nil, needs: "read on the topic"))")
+        }
+        return topics.flatMap { topic in
             topic.partitions.flatMap { part in
                 part.activeProducers.filter { $0.currentTxnStartOffset >= 0 }.map { (TopicPartition(topic: topic.name, partition: part.partitionIndex), $0) }
             }
@@ -94,6 +99,7 @@ final class TransactionSession: CoordinatorSession {
         let view = try asking { try session.refresh(topics: topics) }
         var byLeader: [BrokerID: [TopicPartition]] = [:]
         for (name, topic) in view.sortedTopics where topics?.contains(where: { $0.exact == name.exact }) ?? true {
+            if topic.error.isAuthorizationFailure { throw Failure.failed(topicProblem(name, topic.error, nil)) }
             for (index, partition) in topic.partitions.enumerated() where partition.leader != .none {
                 byLeader[partition.leader, default: []].append(TopicPartition(topic: name, partition: Int32(index)))
             }
@@ -120,6 +126,7 @@ final class TransactionSession: CoordinatorSession {
     /// Has the partition's leader end it, which no coordinator will.
     func abort(at place: TopicPartition, startOffset: Int64) throws {
         let view = try asking { try session.refresh(topics: [place.topic]) }
+        if let error = view.topics[place.topic]?.error, error.isAuthorizationFailure { throw Failure.failed(topicProblem(place.topic, error, nil)) }
         guard let leader = view[place]?.leader, leader != .none else { throw Failure.failed("\(place) does not exist or has no leader") }
         guard let producer = try open(in: [place], of: leader).first(where: { $0.1.currentTxnStartOffset == startOffset })?.1 else {
             throw Failure.failed("\(place) has no open transaction that begins at offset \(startOffset)")
@@ -133,6 +140,6 @@ final class TransactionSession: CoordinatorSession {
         request.markers = [marker]
         let response = try session.call(request, to: .broker(leader))
         let error = ErrorCode.of(response.markers.first?.topics.first?.partitions.first?.errorCode ?? 0)
-        if error != .none { throw Failure.failed("\(place): \(ClientError.broker(error, nil))") }
+        if error != .none { throw Failure.failed("\(place): \(brokerProblem(error, nil))") }
     }
 }

@@ -51,7 +51,7 @@ struct ZnodeCreate: ParsableCommand {
     }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         let bytes = try data.bytes()
         if parents { try makeParents(session) }

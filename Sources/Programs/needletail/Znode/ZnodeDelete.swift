@@ -34,7 +34,7 @@ struct ZnodeDelete: ParsableCommand {
     }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         var failed = false
         for path in paths {

@@ -29,7 +29,7 @@ struct ZnodeGet: ParsableCommand {
     }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         let reply = try session.call(.getData(ReadRequest(path: path)))
         guard case .data(let data, let nodeStat) = reply else { throw ZnodeText.unexpected(reply, path) }

@@ -19,7 +19,7 @@ struct ZnodeLs: ParsableCommand {
     func validate() throws { try ZnodeText.check(path) }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         let reply = try session.call(.getChildren2(ReadRequest(path: path)))
         guard case .children(let names, let stat) = reply else { throw ZnodeText.unexpected(reply, path) }

@@ -13,6 +13,8 @@ struct ZnodeOptions: ParsableArguments {
             "Comma-separated servers, optionally followed by a chroot path.", valueName: "host:port"))
     var zookeeper = "127.0.0.1:2181"
 
+    @OptionGroup var config: CommandConfigOption
+
     @Option(help: ArgumentHelp("Session timeout.", valueName: "ms"))
     var sessionTimeout: Int32 = 10_000
 
@@ -37,13 +39,14 @@ struct ZnodeOptions: ParsableArguments {
     }
 
     /// - Parameter index: of this client among those of the program, so that they do not all begin with one server.
-    func settings(index: Int = 0) -> ZooKeeperClient.Settings {
+    func settings(index: Int = 0) throws -> ZooKeeperClient.Settings {
         // Checked by `validate`.
         var settings = ZooKeeperClient.Settings(address: ZooKeeperAddress(zookeeper)!)
         settings.sessionTimeoutMs = sessionTimeout
         settings.connectTimeoutMs = min(10_000, requestTimeout)
         settings.acceptsReadOnly = allowReadOnly
         settings.identities = auth.map(\.request)
+        settings.sasl = try config.load().zookeeperLogin
         settings.seed = UInt64(truncatingIfNeeded: Int(getpid()) &* 1_000_003 &+ index)
         prefetchAddresses(of: settings.address.servers)
         return settings

@@ -14,9 +14,9 @@ final class ZnodeSession {
     /// Says on standard error when the connection is lost and found again.
     var tellsOfConnection = false
 
-    init(_ options: ZnodeOptions) {
+    init(_ options: ZnodeOptions) throws {
         self.options = options
-        driver = SocketDriver([ZooKeeperClient(options.settings())])
+        driver = try SocketDriver([ZooKeeperClient(options.settings())], tls: options.config.load().zookeeperTLS)
     }
 
     /// - Returns: the reply, which may be a failure.
@@ -87,6 +87,7 @@ final class ZnodeSession {
             close()
             throw ExitCode(130)
         }
+        if !wasConnected { try driver.requireZooKeeperAccess() }
         if !wasConnected, let reason = driver.machines[0].unreachable {
             throw Failure.unavailable("\(options.zookeeper): \(reason); check that the address is one of a running broker's zookeeper.listeners")
         }
@@ -102,7 +103,9 @@ final class ZnodeSession {
             if wasConnected, tellsOfConnection { complain("reconnected") }
             wasConnected = true
         case .connecting: if tellsOfConnection { complain("connection lost; reconnecting") }
-        case .ended(.authFailed): throw Failure.failed("authentication failed; check --auth")
+        case .ended(.authFailed):
+            guard let reason = driver.machines[0].authenticationFailure else { throw Failure.failed("authentication failed; check --auth") }
+            throw Failure.failed("authentication failed: \(reason) Check \(ClientConfig.zookeeperLoginProperty) or the certificate in --command-config.")
         case .ended(.ok): break
         case .ended(let code): throw Failure.unavailable("the session ended: \(code)")
         }

@@ -24,7 +24,7 @@ struct ZnodeSet: ParsableCommand {
     func validate() throws { try ZnodeText.check(path) }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         let bytes = try data.bytes()
         let reply = try session.call(.setData(SetDataRequest(path: path, data: bytes, version: ifVersion)))

@@ -24,7 +24,7 @@ enum ZnodeText {
     private static let words: [ResultCode: String] = [
         .noNode: "the znode or its parent does not exist", .nodeExists: "the znode already exists",
         .badVersion: "the znode's version does not match", .notEmpty: "the znode has children",
-        .noAuth: "permission denied; pass credentials with --auth",
+        .noAuth: "permission denied; pass credentials with --auth or --command-config",
         .noChildrenForEphemerals: "an ephemeral znode cannot have children",
         .badArguments: "invalid path, or invalid operation for this znode", .invalidACL: "not a valid ACL",
         .notReadOnly: "the server has no quorum and is read-only",

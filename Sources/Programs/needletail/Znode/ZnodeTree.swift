@@ -31,7 +31,7 @@ struct ZnodeTree: ParsableCommand {
     }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         let nodes = try read(session)
         var output = Output()

@@ -27,7 +27,7 @@ struct ZnodeWatch: ParsableCommand {
     }
 
     func run() throws {
-        let session = ZnodeSession(options)
+        let session = try ZnodeSession(options)
         defer { session.close() }
         let watch = WatchRequest(path: path, mode: recursive ? .persistentRecursive : .persistent)
         let reply = try session.call(.addWatch(watch))

@@ -1,0 +1,99 @@
+import CLinux
+package import Client
+import Glibc
+package import TLS
+
+/// One connection, with or without TLS, for a single short exchange. Every wait has the same time limit.
+package final class BlockingConnection {
+    package enum Problem: Error, CustomStringConvertible {
+        /// The server could not be reached, or did not respond.
+        case unreachable(String)
+        /// The server accepted the connection and closed it.
+        case closed(String)
+        case tls(String)
+
+        package var description: String {
+            switch self {
+            case .unreachable(let reason), .closed(let reason), .tls(let reason): reason
+            }
+        }
+    }
+
+    private let socket: Socket
+    private let timeoutMs: Int64
+
+    package init(to endpoint: Endpoint, tls: TLSContext?, timeoutMs: Int64) throws(Problem) {
+        self.timeoutMs = timeoutMs
+        do { socket = try Socket(host: endpoint.host, port: endpoint.port) } catch {
+            throw .unreachable(error.description)
+        }
+        if let tls { socket.tls = TLSSession(context: tls, descriptor: socket.fd, peerHost: endpoint.host) }
+        try wait(for: POLLOUT)
+        if let reason = socket.finishConnecting() { throw .unreachable(reason) }
+        while try !isDone(socket.continueHandshake()) { try wait(for: socket.wantsWrite ? POLLOUT : POLLIN) }
+    }
+
+    package func send(_ bytes: [UInt8]) throws(Problem) {
+        socket.enqueue(bytes)
+        while try !isDone(socket.sendAll()) { try wait(for: POLLOUT) }
+    }
+
+    /// The next length-prefixed frame, without its length.
+    package func receiveFrame() throws(Problem) -> [UInt8] {
+        var bytes: [UInt8] = []
+        while bytes.count < 4 || bytes.count < 4 + bytes[..<4].reduce(0, { $0 << 8 | Int($1) }) {
+            let more = try receive()
+            if more.isEmpty || bytes.count > Self.bytesMax { throw .closed("the response is incomplete") }
+            bytes += more
+        }
+        return Array(bytes.dropFirst(4))
+    }
+
+    /// Everything until the server closes the connection, up to 1 MiB.
+    package func receiveAll() throws(Problem) -> [UInt8] {
+        var bytes: [UInt8] = []
+        while bytes.count < Self.bytesMax {
+            let more = try receive()
+            if more.isEmpty { break }
+            bytes += more
+        }
+        return bytes
+    }
+
+    private static let bytesMax: Int = 1 << 20
+
+    /// Empty at the end of the stream.
+    private func receive() throws(Problem) -> [UInt8] {
+        var chunk = [UInt8](repeating: 0, count: 16 << 10)
+        while true {
+            if !socket.hasBufferedInput { try wait(for: POLLIN) }
+            guard let tls = socket.tls else {
+                let count = nt_receive(socket.fd, &chunk, chunk.count)
+                if count >= 0 { return Array(chunk[..<count]) }
+                if errno == EAGAIN || errno == EINTR { continue }
+                throw .closed(describe(errno))
+            }
+            switch chunk.withUnsafeMutableBytes({ tls.read(into: $0) }) {
+            case .done(let count): return Array(chunk[..<count])
+            case .closed: return []
+            case .failed(let reason): throw .tls(reason)
+            case .wantsRead, .wantsWrite: continue
+            }
+        }
+    }
+
+    private func isDone(_ progress: Socket.Progress) throws(Problem) -> Bool {
+        switch progress {
+        case .done: return true
+        case .blocked: return false
+        case .failed(let reason): throw socket.handshakeFailure == nil ? .closed(reason) : .tls(reason)
+        }
+    }
+
+    private func wait(for events: Int32) throws(Problem) {
+        var poller = pollfd(fd: socket.fd, events: Int16(events), revents: 0)
+        if poll(&poller, 1, Int32(clamping: timeoutMs)) == 0 {
+            throw .unreachable("no response within \(timeoutMs) ms")
+        }
+    }
+}

@@ -1,0 +1,81 @@
+import Authentication
+import ClientRuntime
+import Vocabulary
+
+/// The client properties of a secured development cluster, and the instructions for using them.
+struct DevClients {
+    private let security: DevSecurity
+    private let bootstrap: String
+    private let zookeeper: String
+    private let http: String
+
+    init(_ security: DevSecurity, bootstrap: String, zookeeper: String, http: String) {
+        self.security = security
+        self.bootstrap = bootstrap
+        self.zookeeper = zookeeper
+        self.http = http
+    }
+
+    private var javaPath: String { "\(security.folder)/client.properties" }
+    private var librdkafkaPath: String { "\(security.folder)/librdkafka.properties" }
+
+    /// At every start, because the ports may change.
+    func writeProperties() throws {
+        let common = [
+            ("bootstrap.servers", bootstrap), ("security.protocol", SecurityProtocol.saslSSL.rawValue),
+            ("sasl.mechanism", DevSecurity.mechanism.name),
+        ]
+        let login = [("username", DevSecurity.admin), ("password", security.adminPassword)]
+        let java = [
+            (ClientCredentials.jaas, DevSecurity.jaasConfig(DevSecurity.scramModule, login)),
+            (ClientConfig.zookeeperLoginProperty, DevSecurity.jaasConfig(DevSecurity.digestModule, login)),
+            ("ssl.truststore.type", "PEM"), ("ssl.truststore.location", security.caPath),
+        ]
+        let librdkafka = [
+            ("sasl.username", DevSecurity.admin), ("sasl.password", security.adminPassword),
+            ("ssl.ca.location", security.caPath),
+        ]
+        let header = "# Written by 'needletail dev --secure' at each start, from secrets.properties.\n"
+        do throws(SystemError) {
+            let javaLines = (common + java).map { "\($0)=\(Self.escapedForJava($1))\n" }
+            try OutputFile(javaPath, secret: header + javaLines.joined()).write(replacing: true)
+            let librdkafkaLines = (common + librdkafka).map { "\($0)=\($1)\n" }
+            try OutputFile(librdkafkaPath, secret: header + librdkafkaLines.joined()).write(replacing: true)
+        } catch {
+            throw failure(error.description)
+        }
+    }
+
+    /// A shell can run these lines as they are.
+    var instructions: [TerminalLine] {
+        func command(_ words: String...) -> TerminalLine { TerminalLine(command: words) }
+        return [
+            TerminalLine(""),
+            TerminalLine(
+                "# TLS, SASL and ACLs are on. These files connect as the super user \(DevSecurity.admin)."),
+            TerminalLine("export NEEDLETAIL_COMMAND_CONFIG=") + command(javaPath),
+            command("needletail", "cluster", "status"),
+            command("needletail", "user", "create", "alice", "--generate", "--if-not-exists"),
+            command("needletail", "acl", "add", "--user", "alice", "--topic", "orders", "--producer"),
+            command("needletail", "znode", "ls", "/", "--zookeeper", zookeeper),
+            TerminalLine("# kcat and other librdkafka clients"),
+            command("kcat", "-F", librdkafkaPath, "-L"),
+            TerminalLine("# Kafka's tools and other Java clients"),
+            command(
+                "kafka-topics.sh", "--bootstrap-server", bootstrap, "--command-config", javaPath, "--list"),
+            TerminalLine("# HTTP"),
+            command("curl", "--cacert", security.caPath, "https://\(http)/ready"),
+            TerminalLine(""),
+        ]
+    }
+
+    /// Java reads the file as ISO 8859-1.
+    private static func escapedForJava(_ value: String) -> String {
+        value.utf16.map { unit in
+            if unit == UInt8(ascii: "\\") { return "\\\\" }
+            if (0x20..<0x7F).contains(unit) { return String(Unicode.Scalar(UInt8(unit))) }
+            let digits = String(unit, radix: 16)
+            return "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
+        }.joined()
+    }
+}
