@@ -339,7 +339,7 @@ COMMANDS = [("topic", "list"), ("group", "list"), ("produce", "t"), ("consume", 
 @pytest.mark.parametrize("command", COMMANDS, ids=" ".join)
 def test_a_wrong_password_or_protocol_fails_at_once(dev, mixed, command):
     error = fails(*command, *PATIENT, *dev.login("admin", "hunter2"))
-    assert "SCRAM-SHA-256 authentication failed" in error and "hunter2" not in error
+    assert "SCRAM-SHA-256 authentication failed" in error and "user 'admin'" in error and "hunter2" not in error
     error = fails(*command, *PATIENT, "-b", dev.ready["kafka"])
     assert "requires TLS" in error and "security.protocol=SASL_SSL" in error and "SCRAM-SHA-512" in error
     error = fails(*command, *PATIENT, "-b", mixed.sasl)
@@ -367,12 +367,23 @@ def test_tls_failures_name_their_cause(dev, mixed, certificates, config):
 def test_the_other_ports_explain_a_wrong_protocol(dev, mixed):
     assert "requires TLS" in fails("znode", "ls", "--zookeeper", dev.ready["zookeeper"], *PATIENT)
     assert "requires TLS" in fails("cluster", "snapshot", "--http", dev.ready["http"], *PATIENT)
-    for command in (("znode", "ls", "-z", mixed.zookeeper), ("cluster", "snapshot", "--http", mixed.ready["http"])):
-        done = needletail(*command, "--command-config", dev.admin, "--request-timeout", "3000")
-        assert done.returncode != 0 and "TLS" in done.stderr
+    assert "zookeeper.ssl.client.enable=false" in dev.refuses("znode", "ls", "-z", mixed.zookeeper, *PATIENT)
+    assert "does not use TLS" in dev.refuses("cluster", "snapshot", "--http", mixed.ready["http"], *PATIENT)
     wrong = dev.login("admin", "hunter2")
     assert "requires authentication" in fails("znode", "ls", "-z", dev.ready["zookeeper"], *wrong, *PATIENT)
     assert "check the credentials" in fails("cluster", "snapshot", "--http", dev.ready["http"], *wrong)
+
+
+def test_a_password_goes_over_plain_http_only_on_request(mixed, config):
+    snapshot = ("cluster", "snapshot", *config(*DIALECTS["librdkafka"]))
+    assert f"--http {mixed.http}" in fails(*snapshot, "--http", mixed.ready["http"])
+    succeeds(*snapshot, "--http", mixed.http)
+
+
+def test_the_zookeeper_port_can_stay_plaintext(dev, mixed, config):
+    changes = ("zookeeper.ssl.client.enable=false", "zookeeper.sasl.jaas.config=")
+    option = config(*dev.admin.read_text().splitlines(), *changes)
+    assert "zookeeper" in succeeds("znode", "ls", "-z", mixed.zookeeper, *option)
 
 
 @pytest.fixture(scope="module")

@@ -24,13 +24,13 @@ struct HTTPOptions: ParsableArguments {
     func post(_ path: String) throws -> String {
         let client = try config.load()
         let usesTLS = scheme.map { $0 == "https://" } ?? client.securityProtocol.usesTLS
-        // Unlike SCRAM, HTTP sends the password itself, so credentials that are meant for TLS stay within it.
-        let withholdsCredentials = client.securityProtocol.usesTLS && !usesTLS
+        // Unlike SCRAM, HTTP sends the password itself, so without TLS that takes an explicit http://.
+        let withholdsCredentials = client.credentials != nil && !usesTLS && scheme == nil
         let (status, body) = try HTTPPost.send(
             to: Endpoint(host: place!.host, port: Int32(place!.port)), path, tls: usesTLS ? client.requiredTLS() : nil,
             authorization: withholdsCredentials ? nil : client.credentials?.httpAuthorization(), timeoutMs: requestTimeout)
         if status == 401 || status == 403 {
-            let remedy = withholdsCredentials ? "credentials for SASL_SSL are not sent without TLS" : "check the credentials in --command-config"
+            let remedy = withholdsCredentials ? "to send the credentials unencrypted, use --http http://\(http)" : "check the credentials in --command-config"
             throw Failure.failed("\(body.isEmpty ? "HTTP status \(status)" : body) (\(remedy))")
         }
         guard status == 200 else { throw Failure.failed(body.isEmpty ? "the broker returned HTTP status \(status)" : body) }

@@ -102,7 +102,8 @@ struct ClusterRecover: ParsableCommand {
         var lines = [
             "", "What may be lost:",
             "  - Changes to topics, configurations and znodes after metadata offset \(plan.metadataEnd)"
-                + (plan.lastChange.milliseconds > 0 ? " (\(utc(plan.lastChange)))." : "."),
+                + (plan.lastChange.milliseconds > 0
+                    ? " (\(utcText(milliseconds: plan.lastChange.milliseconds)))." : "."),
         ]
         if !plan.inSync.isEmpty {
             lines.append(
@@ -166,14 +167,5 @@ struct ClusterRecover: ParsableCommand {
         Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }.map { topic, partitions in
             "      " + partitions.map(\.partition).sorted().map { "\(topic)-\($0)" }.joined(separator: ", ")
         }
-    }
-
-    private func utc(_ timestamp: Timestamp) -> String {
-        var seconds = time_t(timestamp.milliseconds / 1000)
-        var parts = tm()
-        gmtime_r(&seconds, &parts)
-        var text = [UInt8](repeating: 0, count: 64)
-        let length = strftime(&text, text.count, "%Y-%m-%d %H:%M:%S UTC", &parts)
-        return String(decoding: text[..<length], as: UTF8.self)
     }
 }

@@ -24,7 +24,8 @@ enum HTTPPost {
         }
         switch problem {
         case .tls(let reason):
-            throw Failure.failed("TLS handshake with \(endpoint) failed: \(reason). For a listener without TLS, use --http http://\(endpoint)")
+            let remedy = reason.contains("does not use TLS") ? ". --http http://\(endpoint) sends the request and the credentials unencrypted" : ""
+            throw Failure.failed("TLS handshake with \(endpoint) failed: \(reason)\(remedy)")
         case .closed where tls == nil && ListenerProbe(endpoint: endpoint).speaksTLS:
             throw Failure.failed("\(endpoint) requires TLS; use --http https://\(endpoint), and --command-config with a trust store")
         case .closed, .unreachable:

@@ -28,6 +28,18 @@ struct ListenerProbe {
         return (try? BlockingConnection(to: endpoint, tls: context, timeoutMs: Self.timeoutMs)) != nil
     }
 
+    /// Whether the listener responds to a four-letter word, if only to refuse it.
+    var speaksPlaintextZooKeeper: Bool {
+        do {
+            let connection = try BlockingConnection(to: endpoint, tls: nil, timeoutMs: Self.timeoutMs)
+            try connection.send(Array("ruok".utf8))
+            let response = try connection.receiveAll()
+            return response.starts(with: "imok".utf8) || response.starts(with: "ruok".utf8)
+        } catch {
+            return false
+        }
+    }
+
     /// Only for probes, whose results are used for nothing but an error message.
     private static var unverifiedContext: TLSContext? {
         var settings = TLSSettings()
@@ -68,7 +80,11 @@ extension SocketDriver {
     /// Why retrying cannot help: TLS or SASL failed, or the listener expects another security protocol.
     func refusal(_ cluster: Cluster) -> String? {
         if let handshakeFailure { return handshakeFailure }
-        if let failure = cluster.authenticationFailure { return "\(failure) (check --command-config)" }
+        if let failure = cluster.authenticationFailure {
+            let user = cluster.settings.sasl?.user ?? ""
+            return
+                "\(failure) (check --command-config\(user.isEmpty ? "" : ", which names the user '\(user)'"))"
+        }
         guard let endpoint = closingServer else { return nil }
         closingServer = nil
         guard cluster.viewAge == 0 else { return nil }
@@ -86,10 +102,12 @@ extension SocketDriver {
         if let handshakeFailure { throw Failure.failed(handshakeFailure) }
         guard let endpoint = closingServer else { return }
         closingServer = nil
+        let property = ClientConfig.zookeeperTLSProperty
         if tls == nil, ListenerProbe(endpoint: endpoint).speaksTLS {
-            throw Failure.failed(
-                "\(endpoint) requires TLS; use --command-config with \(ClientConfig.zookeeperTLSProperty)=true"
-            )
+            throw Failure.failed("\(endpoint) requires TLS; use --command-config with \(property)=true")
+        }
+        if tls != nil, ListenerProbe(endpoint: endpoint).speaksPlaintextZooKeeper {
+            throw Failure.failed("\(endpoint) does not use TLS; add \(property)=false to --command-config")
         }
     }
 }

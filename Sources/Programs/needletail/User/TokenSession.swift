@@ -121,7 +121,7 @@ struct TokenSession {
             case .delegationTokenAuthDisabled:
                 "delegation tokens are disabled; set delegation.token.secret.key on every broker"
             case .delegationTokenRequestNotAllowed:
-                "authenticate with a password or a client certificate, not with a token, to manage tokens"
+                "managing tokens needs --command-config with a password or a certificate, not with a token"
             case .delegationTokenOwnerMismatch: "only the token's owner, requester and renewers may change it"
             case .delegationTokenExpired: "the token has expired; create a new one"
             default: nil
