@@ -114,9 +114,9 @@ class Cluster(Ensemble):
                 self.format_as_initial_voter(server)
         self.formatted = True
 
-    def format_as_initial_voter(self, server: NeedletailServer) -> None:
+    def format_as_initial_voter(self, server: NeedletailServer, *options: str) -> None:
         voters = (f"{s.number}@{s.host}:{s.quorum_port}:{self._directory_ids[s.number]}" for s in self.servers)
-        self._format(server, "--initial-voters", ",".join(voters), "--ignore-formatted")
+        self._format(server, "--initial-voters", ",".join(voters), "--ignore-formatted", *options)
 
     def format_to_join(self, server: NeedletailServer) -> None:
         self._format(server, "--no-initial-voters")

@@ -12,7 +12,7 @@ struct SecurityControllerTests {
 
     @Test func `nothing is written below metadata version 4`() throws {
         var cluster = Cluster()
-        try cluster.run(.formatCluster(clusterID: "test", features: [(MetadataVersion.feature, 3)]))
+        try cluster.run(.formatCluster(clusterID: "test", features: [(MetadataVersion.feature, Int16(3))]))
         for (command, _) in SecurityCodecTests.commands {
             #expect(cluster.codes(command) == [.unsupportedVersion])
         }
