@@ -8,7 +8,8 @@ struct StartupSecurityTests {
     private static func user(_ name: String, iterations: Int32 = 4096) -> ScramUserCredential {
         ScramUserCredential(
             user: name, mechanism: 1,
-            credential: StoredScramCredential(salt: [1], storedKey: [2], serverKey: [3], iterations: iterations))
+            credential: StoredScramCredential(
+                salt: [1], storedKey: [2], serverKey: [3], iterations: iterations))
     }
 
     private let security: StartupSecurity = StartupSecurity()

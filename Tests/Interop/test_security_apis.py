@@ -295,6 +295,16 @@ def test_tokens_of_other_users_need_an_acl(server):
         assert token_ids(bob, job) == both
 
 
+@pytest.mark.parametrize("version", [1, 2])
+def test_token_apis_of_earlier_versions_work_without_the_requester(server, version):
+    with session(server, "carol") as carol:
+        token = carol.ask("CreateDelegationToken", version)
+        described = carol.ask("DescribeDelegationToken", version, owners=None)["tokens"]
+        assert token["hmac"] in [entry["hmac"] for entry in described]
+        assert carol.ask("RenewDelegationToken", version, hmac=token["hmac"])["errorCode"] == 0
+        assert carol.ask("ExpireDelegationToken", version, hmac=token["hmac"], expiryTimePeriodMs=-1)["errorCode"] == 0
+
+
 def test_the_controller_removes_an_expired_token(server):
     with session(server, "carol") as carol:
         token = create_token(carol, lifetime_ms=1)

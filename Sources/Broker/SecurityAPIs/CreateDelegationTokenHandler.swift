@@ -39,9 +39,10 @@ package final class CreateDelegationTokenHandler: AnyBrokerHandler {
         let renewers = request.renewers.map { PrincipalParts(type: $0.principalType, name: $0.principalName) }
         var response = Self.errorResponse(to: request, .none, version: reply.version)
         (response.principalType, response.principalName) = (owner.type, owner.name)
-        (response.tokenRequesterPrincipalType, response.tokenRequesterPrincipalName) = (
-            requester.type, requester.name
-        )
+        if reply.version >= 3 {
+            response.tokenRequesterPrincipalType = requester.type
+            response.tokenRequesterPrincipalName = requester.name
+        }
         if let error = refusal(reply.context, owner: owner, renewers: renewers) {
             response.errorCode = error.rawValue
             return reply.send(response)

@@ -42,19 +42,20 @@ package final class DescribeDelegationTokenHandler: AnyBrokerHandler {
                 || permissions.allows(Access(.describeTokens, .user(token.owner.exact)))
         }
         var response = DescribeDelegationTokenResponse()
-        response.tokens = visible.map(describe)
+        response.tokens = visible.map { describe($0, version: reply.version) }
         reply.send(response, ifTooLarge: .policyViolation)
     }
 
-    private func describe(_ token: DelegationToken)
+    private func describe(_ token: DelegationToken, version: Int16)
         -> DescribeDelegationTokenResponse.DescribedDelegationToken
     {
         let (owner, requester) = (PrincipalParts(token.owner), PrincipalParts(token.requester))
         var entry = DescribeDelegationTokenResponse.DescribedDelegationToken()
         (entry.principalType, entry.principalName) = (owner.type, owner.name)
-        (entry.tokenRequesterPrincipalType, entry.tokenRequesterPrincipalName) = (
-            requester.type, requester.name
-        )
+        if version >= 3 {
+            entry.tokenRequesterPrincipalType = requester.type
+            entry.tokenRequesterPrincipalName = requester.name
+        }
         entry.issueTimestamp = token.issuedAtMs
         entry.expiryTimestamp = token.expiresAtMs
         entry.maxTimestamp = token.maxAtMs

@@ -29,7 +29,8 @@ extension ClusterImage {
         guard metadataVersion < version else { return }
         throw MetadataError(
             .unsupportedVersion,
-            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize")
+            "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize"
+        )
     }
 
     /// The finalized features as clients see them, sorted by name.
