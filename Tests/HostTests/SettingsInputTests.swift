@@ -80,8 +80,8 @@ struct SettingsInputTests {
         #expect(throws: Never.self) { try load("group.consumer.migration.policy=DISABLED") }
     }
 
-    @Test func `per-listener properties are reported as ignored`() throws {
-        let name = "listener.name.plaintext.max.connections"
-        #expect(try load("max.connections=5\n\(name)=1").withoutEffect == [name])
+    @Test func `properties of an unknown listener are reported as ignored`() throws {
+        let name = "listener.name.other.max.connections"
+        #expect(try load("listener.name.plaintext.max.connections=5\n\(name)=1").withoutEffect == [name])
     }
 }

@@ -83,7 +83,7 @@ struct SettingsTests {
 
     @Test func `listeners must be such as can be served and reached`() {
         #expect(problems("listeners=nonsense").first?.contains("'nonsense' is not NAME://HOST:PORT") == true)
-        #expect(problems("listeners=SSL://127.0.0.1:1").first?.contains("which is not supported") == true)
+        #expect(problems("listeners=SSL://127.0.0.1:1") == [])
         #expect(
             problems("listeners=INTERNAL://127.0.0.1:1").first?.contains("listener.security.protocol.map")
                 == true)

@@ -14,7 +14,7 @@ import Vocabulary
 /// A logic small enough to see through. A frame's first byte says what is wanted: `e` echoes the frame, `d`
 /// is not answered, `q` closes behind the answers before it, `n` answers a number of bytes, `f` a region of
 /// the test's file (position and count follow), `h` holds the loop for so many milliseconds, `m` echoes the frame
-/// and moves the connection to the loop with that index.
+/// and moves the connection to the loop with that index, `s` answers the subject of its certificate, `a` authenticates it.
 final class TestLogic: LoopLogic {
     /// What tests look at, from outside.
     final class Seen: Sendable {
@@ -30,10 +30,12 @@ final class TestLogic: LoopLogic {
     private let seen: Seen
     private let requestBytesMax: Int
     private let region: (disk: any Disk, file: FileID)?
+    private let requiresAuthentication: Bool
     private var dirty: [BrokerConnection] = []
     private var nextID: UInt64 = 0
 
-    init(_ seen: Seen, requestBytesMax: Int, region: (disk: any Disk, file: FileID)?) {
+    init(_ seen: Seen, requestBytesMax: Int, region: (disk: any Disk, file: FileID)?, requiresAuthentication: Bool = false) {
+        self.requiresAuthentication = requiresAuthentication
         self.seen = seen
         self.requestBytesMax = requestBytesMax
         self.region = region
@@ -42,7 +44,9 @@ final class TestLogic: LoopLogic {
     func open(listener: String, peer: String, now: Moment) -> BrokerConnection {
         nextID += 1
         seen.opened.add(1, ordering: .relaxed)
-        return BrokerConnection(id: nextID, listener: listener, peer: peer)
+        let connection = BrokerConnection(id: nextID, listener: listener, peer: peer)
+        connection.awaitsAuthentication = requiresAuthentication
+        return connection
     }
 
     func isAcceptable(frameLength: Int, on connection: BrokerConnection) -> Bool {
@@ -79,6 +83,9 @@ final class TestLogic: LoopLogic {
         case UInt8(ascii: "m"):
             connection.output.append(frame)
             connection.targetLoop = LoopID(number(0))
+        case UInt8(ascii: "a"): connection.awaitsAuthentication = false
+        case UInt8(ascii: "s"):
+            if case .tls(let subject?) = connection.transport { Array(subject.utf8).withUnsafeBytes { connection.output.append($0) } }
         case UInt8(ascii: "q"): connection.close()
         case UInt8(ascii: "h"): usleep(UInt32(number(0)) * 1000)
         case UInt8(ascii: "n"):
@@ -127,7 +134,7 @@ final class TestServer {
         loops: Int = 2, requestBytesMax: Int = 8 << 20, idleMs: Int64 = 600_000,
         limits: ConnectionLimits = ConnectionLimits(),
         requestMemoryBytes: Int = .max, lookMs: Int64 = 3000,
-        sendBuffer: Int32 = -1, disk: PosixDisk? = nil, file: FileID? = nil
+        sendBuffer: Int32 = -1, disk: PosixDisk? = nil, file: FileID? = nil, tls: ListenerTLS? = nil, authenticationTimeoutMs: Int64? = nil
     ) throws {
         var settings = ReactorSettings()
         settings.dataLoops = loops
@@ -135,6 +142,8 @@ final class TestServer {
         settings.sendBufferBytes = sendBuffer
         settings.requestMemoryBytes = requestMemoryBytes
         settings.lookNanoseconds = lookMs * 1_000_000
+        settings.tls["PLAINTEXT"] = tls
+        settings.authenticationTimeoutMs = authenticationTimeoutMs ?? 60_000
         self.limits = limits
         let listener = try OpenListener.open(
             Listener(name: "PLAINTEXT", host: "127.0.0.1", port: 0), backlog: 50)
@@ -146,11 +155,19 @@ final class TestServer {
             logger: logger)
         let seen = seen
         reactor.startLoops { _ in
-            TestLogic(seen, requestBytesMax: requestBytesMax, region: disk.map { ($0, file!) })
+            TestLogic(
+                seen, requestBytesMax: requestBytesMax, region: disk.map { ($0, file!) }, requiresAuthentication: authenticationTimeoutMs != nil)
         }
     }
 
     var requestBytes: Int { reactor.requestBytes }
+
+    /// Starts a graceful stop, which the test can watch from the client's side.
+    func beginToFinish() {
+        let reactor = reactor
+        HostThread("finish") { reactor.finishLoops(by: SystemClock.instant().adding(milliseconds: 20_000)) }.detach()
+        usleep(50_000)
+    }
 
     /// - Returns: false when a loop still runs.
     @discardableResult

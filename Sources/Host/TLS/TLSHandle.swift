@@ -65,11 +65,12 @@ package final class TLSHandle {
         }
         guard isVerified else { return }
         let parameters = SSL_get0_param(pointer)
-        // OpenSSL takes an empty name to mean that any name will do; "invalid" is reserved and matches nothing.
+        // OpenSSL takes an empty name to match any name, and a leading dot any subdomain. No host is named "invalid".
+        let name = host.isEmpty || host.hasPrefix(".") ? "invalid" : host
         let isSet =
             isAddress
             ? X509_VERIFY_PARAM_set1_ip_asc(parameters, host)
-            : X509_VERIFY_PARAM_set1_host(parameters, host.isEmpty ? "invalid" : host, 0)
+            : X509_VERIFY_PARAM_set1_host(parameters, name, 0)
         if isSet != 1 { X509_VERIFY_PARAM_set1_host(parameters, "invalid", 0) }
     }
 }

@@ -118,6 +118,8 @@ extension LoopThread {
         case .closed: reason = "the peer closed the connection; check that its listener \(listener) uses TLS"
         case .failed(let failure): reason = failure
         }
+        // The quorum reports a failed dial only if the peer cannot reach us either.
+        if let failure = dials[number]!.tls?.failure { context.refusals.failed(failure, peer: address) }
         close(descriptor)
         dials[number]!.reason = "\(address): TLS handshake failed: \(reason)"
         dials[number]!.isRefused = false

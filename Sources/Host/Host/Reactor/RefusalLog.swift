@@ -21,7 +21,7 @@ package final class RefusalLog: Sendable {
                 "Refused a connection.", principal: nil, address: peer, listener: listener, fields))
     }
 
-    /// An established session failed. With TLS 1.3, this is how another broker rejects our certificate.
+    /// The handshake with a dialed broker failed, or an established session did.
     func failed(_ failure: HandshakeFailure, peer: String) {
         guard let fields = fields(for: failure, key: "") else { return }
         logger.log(LogLine(.warning, "A TLS connection failed.", [("peer", peer)] + fields))
