@@ -116,7 +116,7 @@ struct CertificateTests {
             """
         let expected =
             #"1.2.840.113549.1.9.1=#16056140622e63,CN=alice+UID=7,2.5.4.5=#13023432,"#
-            + #"OU=\ a\=b\#c\;\<d\>\"e\"\\f\+g\ ,O=Müller\, Söhne & 株式会社,STREET=S 1,ST=B,C=DE,DC=org"#
+            + ##"OU=\ a\=b\#c\;\<d\>\"e\"\\f\+g\ ,O=Müller\, Söhne & 株式会社,STREET=S 1,ST=B,C=DE,DC=org"##
         #expect(try CertificateInfo.read(.text(certificate)).map(\.subject) == [expected])
     }
 }
