@@ -21,7 +21,8 @@ struct CertificateTests {
         defer { unlink(template) }
         precondition(write(descriptor, bytes, bytes.count) == bytes.count && close(descriptor) == 0)
         var settings = TLSSettings()
-        settings.keyStore = .file(String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self))
+        settings.keyStore = .file(
+            String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self))
         settings.keyStorePassword = password
         return try TLSContext(settings, role: .server)
     }
@@ -40,27 +41,37 @@ struct CertificateTests {
     }
 
     @Test func `a saved authority issues again, and only with its own key`() throws {
-        let loaded = try CertificateAuthority(certificate: .text(authority.certificatePEM), key: .text(authority.keyPEM))
+        let loaded = try CertificateAuthority(
+            certificate: .text(authority.certificatePEM), key: .text(authority.keyPEM))
         var settings = TLSSettings()
         settings.keyStore = .text(try loaded.issue(.server, subject: "broker", days: 1).keyStorePEM)
         settings.trustStore = .text(authority.certificatePEM)
-        #expect(try TLSContext(settings, role: .client).handshakeProblem(with: TLSContext(settings, role: .server)) == nil)
+        #expect(
+            try TLSContext(settings, role: .client).handshakeProblem(
+                with: TLSContext(settings, role: .server)) == nil)
         for certificate in [authority.certificatePEM, issued.certificatePEM] {
-            #expect(throws: TLSError.self) { try CertificateAuthority(certificate: .text(certificate), key: .text(issued.keyPEM)) }
+            #expect(throws: TLSError.self) {
+                try CertificateAuthority(certificate: .text(certificate), key: .text(issued.keyPEM))
+            }
         }
     }
 
     @Test(arguments: ["host:9092", "a,DNS:b", ""])
     func `a host must be a name or an address`(host: String) {
-        #expect(throws: TLSError.self) { try authority.issue(.server, subject: "broker", hosts: [host], days: 1) }
+        #expect(throws: TLSError.self) {
+            try authority.issue(.server, subject: "broker", hosts: [host], days: 1)
+        }
     }
 
     @Test func `a store is read in every layout`() throws {
         let oneLine = issued.keyStorePEM.split(separator: "\n").joined(separator: " ")
         let joined = issued.keyStorePEM.split(separator: "\n").joined()
         let unrelated = try CertificateAuthority(subject: "Other CA", days: 1).certificatePEM
-        let shuffled = unrelated + authority.certificatePEM + issued.certificatePEM + issued.keyPEM(password: "pässword")
-        for bytes in [oneLine, joined, shuffled].map({ Array($0.utf8) }) + [try issued.pkcs12(password: "pässword")] {
+        let shuffled =
+            unrelated + authority.certificatePEM + issued.certificatePEM + issued.keyPEM(password: "pässword")
+        for bytes in [oneLine, joined, shuffled].map({ Array($0.utf8) }) + [
+            try issued.pkcs12(password: "pässword")
+        ] {
             #expect(try load(bytes, password: "pässword").chain == [issued.info, authority.info])
         }
     }
@@ -88,7 +99,9 @@ struct CertificateTests {
                 let end = min(bytes.count, start + Int.random(in: 0...40, using: &random))
                 bytes.replaceSubrange(start..<end, with: pieces.randomElement(using: &random)!.utf8)
             }
-            if (try? CertificateInfo.read(.text(String(decoding: bytes, as: UTF8.self)))) == nil { refused += 1 }
+            if (try? CertificateInfo.read(.text(String(decoding: bytes, as: UTF8.self)))) == nil {
+                refused += 1
+            }
         }
         #expect(refused > 200)
     }
