@@ -20,6 +20,8 @@ package final class Cluster {
     private var occasions = OccasionWatch()
     /// Nil in runs without compacted topics.
     var compaction: CompactionWorkload?
+    /// Nil in runs without ACL changes.
+    var access: AccessWorkload?
     /// Who changes the voters, if anybody does.
     var quorumOperator: QuorumOperator?
     /// Called with each stroke of fate that is due.
@@ -109,6 +111,7 @@ package final class Cluster {
         case .turn(let broker, let life, let loop):
             let node = node(broker)
             node.takeTurn(life: life, loop: loop)
+            access?.checker.observe(node)
             if let offset = node.topology?.image.lastOffset, offset > newestMetadata {
                 newestMetadata = offset
                 partitionChecker.look(at: nodes, world: world)

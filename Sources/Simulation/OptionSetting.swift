@@ -35,6 +35,7 @@ package struct OptionSetting {
         all["preemptMaxMs"] = number(\.preemptMaxMs, min: 1)
         all["inSyncMin"] = number(\.inSyncMin, min: 1)
         all["initialVersion"] = plain(\.startsAtInitialVersion)
+        all["secured"] = plain(\.isSecured)
         all["electionTimeoutMs"] = number(\.electionTimeoutMs, min: 50)
         all["electionWaitMs"] = number(\.electionWaitMs)
         all["snapshotBytes"] = number(\.snapshotBytes, min: 1)

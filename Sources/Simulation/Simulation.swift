@@ -12,6 +12,8 @@ package final class Simulation {
         package let kafka: KafkaCounters
         /// Empty in runs without compacted topics.
         package let compaction: [CompactionOptions.Policy: CompactionCoverage]
+        /// Nil in runs without ACL changes.
+        package let access: AccessCoverage?
         package let happenings: Int
         package let virtualMs: Int64
         /// Parts of the history that were too entangled to decide.
@@ -61,7 +63,7 @@ package final class Simulation {
         return Result(
             seed: seed, options: options, digest: world.digest, failure: world.failure,
             counters: cluster.workload.counters, kafka: cluster.kafka.counters,
-            compaction: cluster.compaction?.coverage ?? [:], happenings: world.happenings,
+            compaction: cluster.compaction?.coverage ?? [:], access: cluster.access?.checker.coverage, happenings: world.happenings,
             virtualMs: world.now.nanoseconds / 1_000_000, undecided: undecided, trace: world.trace.lines)
     }
 
@@ -100,6 +102,7 @@ package final class Simulation {
         }
         cluster.compaction?.stopClients()
         serveKafka()
+        serveTenant()
         settleGroup()
         settleTransactions()
         if cluster.workload.counters.expired > expired {
@@ -117,6 +120,13 @@ package final class Simulation {
                     && (!produces || client.producedAt.map { $0 > since } ?? false)
             }
         }
+    }
+
+    private func serveTenant() {
+        guard let access = cluster.access else { return }
+        let since = world.now
+        access.grantEverything()
+        demand("a granted permission takes effect", withinMs: 45_000) { access.isTenantServed(since: since) }
     }
 
     /// Every partition of a group's topic has a reader, who reads all of it.

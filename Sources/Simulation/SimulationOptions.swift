@@ -32,6 +32,8 @@ package struct SimulationOptions: Sendable {
     package var electionWaitMs: Int64 = 5000
     /// The cluster starts at metadata.version 1.
     package var startsAtInitialVersion = false
+    /// Brokers and Kafka clients authenticate by SASL, there is an authorizer, and ACLs change during the run.
+    package var isSecured: Bool = false
     /// Further broker properties.
     package var properties: [String: String] = [:]
 
@@ -77,6 +79,7 @@ package struct SimulationOptions: Sendable {
         }
         workload.compaction = CompactionOptions.drawn(from: &chance)
         if seed % 3 == 2 { enableCompaction() }
+        isSecured = seed % 5 == 3
     }
 
     /// Replaces everything that the seed drew: three voters, no clients, no faults. Focused scenarios add to this.
@@ -85,6 +88,7 @@ package struct SimulationOptions: Sendable {
         (network, workload, faults) = (NetworkOptions(), WorkloadOptions(), FaultOptions())
         (faultyMs, electionTimeoutMs, snapshotBytes, syncMicroseconds) = (3000, 300, 20 << 20, 200...2000)
         (coldReadPercent, preemptOnceIn, restartWaitMs, startsAtInitialVersion) = (0, 0, 0, false)
+        isSecured = false
         (workload.clients, workload.napOnceIn) = (0, 0)
         (workload.kafka.topics, workload.kafka.replicas) = (1, 3)
         (workload.kafka.deletes, workload.kafka.moves, workload.kafka.altersConfigs) = (false, false, false)
@@ -99,6 +103,6 @@ package struct SimulationOptions: Sendable {
             + " every \(faults.gapMs) ms for \(faultyMs) ms, election timeout \(electionTimeoutMs) ms, snapshot after "
             + "\(snapshotBytes) bytes, latency \(network.latencyMicroseconds) us, syncs \(syncMicroseconds) us, cold reads \(coldReadPercent) %, window \(network.windowBytes) bytes"
             + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue)), properties \(properties)"
-            + (workload.compaction.isEnabled ? ", \(workload.compaction)" : "")
+            + (isSecured ? ", secured" : "") + (workload.compaction.isEnabled ? ", \(workload.compaction)" : "")
     }
 }

@@ -85,6 +85,10 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case staleReplicaKeepsLog = 39
     /// A follower cannot append the batch that contains the leader's log start offset.
     case followerRefusesBatchAcrossStart = 40
+    /// A fetch session keeps its permissions when the ACLs change.
+    case keepsRevokedReads = 41
+    /// A connection keeps its cached permissions when the ACLs change.
+    case keepsRevokedGrants = 42
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -52,6 +52,9 @@ package final class KafkaClient {
     var transactor: TransactorState?
     /// If set, it chooses all requests.
     var driver: (any ClientDriver)?
+    /// Nil: the listener has no SASL.
+    var user: SimulatedUser?
+    private var logins: [HostID: SimulatedLogin] = [:]
     /// It neither dies nor leaves any more.
     package var isSteady = false
     /// What it still has to read at the end of a run.
@@ -125,6 +128,10 @@ package final class KafkaClient {
         case .connected(let socket):
             guard let server = server(of: socket) else { return }
             links[server] = .open(socket)
+            if let user {
+                (logins[server], outgoing[server]) = (SimulatedLogin(), SimulatedLogin.frames(for: user))
+                flush(server)
+            }
         case .connectFailed(let socket, let why), .closed(let socket, let why):
             guard let server = server(of: socket) else { return }
             readAll(server)
@@ -200,6 +207,7 @@ package final class KafkaClient {
     private func readAll(_ server: HostID) {
         guard case .open(let socket) = links[server] else { return }
         incoming[server, default: []] += network.read(socket)
+        if logins[server]?.consume(&incoming[server]!, world: world) == false { return }
         while let bytes = incoming[server], let length = KafkaFrame.length(bytes) {
             let frame = Array(bytes[4..<4 + length])
             incoming[server]!.removeFirst(4 + length)

@@ -1,4 +1,5 @@
 import Broker
+import Cryptography
 import Loops
 import Metadata
 import Partitions
@@ -32,9 +33,15 @@ enum SimulatedBroker {
         for _ in 0..<options.workload.kafka.workers { cluster.addKafkaClient(port: kafkaPort, isWorker: true) }
         for index in 0..<options.workload.kafka.transactors { cluster.addKafkaClient(port: kafkaPort, line: Int32(index / 2)) }
         if options.workload.compaction.isEnabled { cluster.compaction = CompactionWorkload(options.workload.compaction, cluster: cluster) }
+        if options.isSecured {
+            for client in cluster.kafkaClients { client.user = .app }
+            // ACLs need a later metadata.version.
+            if !options.startsAtInitialVersion { cluster.access = AccessWorkload(cluster: cluster, replicas: options.workload.kafka.replicas) }
+        }
         cluster.kafka.isCoordinator = { [unowned cluster] in cluster.coordinatesGroups($0) }
         cluster.kafka.mayReachFormerLeader = { [unowned cluster] in cluster.mayReachFormerLeader(of: $0, at: $1) }
         let quorumOperator = QuorumOperator(world: cluster.world, network: cluster.network, port: kafkaPort)
+        if options.isSecured { quorumOperator.user = .admin }
         cluster.quorumOperator = quorumOperator
         cluster.onReplace = { node in
             node.disks[node.disks.count - 1].wipe()
@@ -84,13 +91,16 @@ enum SimulatedBroker {
         if options.startsAtInitialVersion { config.quorum.initialMetadataVersion = MetadataVersion.initial.rawValue }
         config.quorum.snapshotBytes = options.snapshotBytes
         config.zookeeper.containerCheckMs = options.workload.sweepMs
+        if options.isSecured { config.secure(listener: "PLAINTEXT", controllerListener: "CONTROLLER") }
         return config
     }
 
     private static func boot(
         _ node: SimulatedNode, _ options: SimulationOptions, now: Moment, seed: UInt64
     ) throws -> BootedBroker {
-        let start = try BrokerStart(config: config(node, options), disks: node.disks, seed: seed)
+        var config = config(node, options)
+        config.security.entropy = .seeded(seed)
+        let start = try BrokerStart(config: config, disks: node.disks, seed: seed)
         let quorum = try start.quorumLoop(now: now)
         let control = start.controlLoop(now: now) { count, body in for index in 0..<count { body(index) } }
         let broker = start.broker

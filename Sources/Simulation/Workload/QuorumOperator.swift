@@ -15,6 +15,9 @@ final class QuorumOperator {
     private var changesVoters = false
     private var socket: SocketID?
     private var incoming: [UInt8] = []
+    /// Nil: the listener has no SASL.
+    var user: SimulatedUser?
+    private var login: SimulatedLogin?
     private(set) var asked = 0
     private(set) var succeeded = 0
 
@@ -66,6 +69,7 @@ final class QuorumOperator {
     private func ask(_ message: some RequestMessage, version: Int16 = 0, at server: HostID) {
         if let socket { network.close(socket) }
         request = KafkaFrame.request(message, version: version, correlationID: Int32(asked), clientID: "operator")
+        if let user { (request, login) = (SimulatedLogin.frames(for: user) + request!, SimulatedLogin()) }
         changesVoters = true
         asked += 1
         incoming = []
@@ -79,6 +83,7 @@ final class QuorumOperator {
             invariant(network.send(id, request) == request.count, "the operator's request does not fit the socket buffer")
         case .readable(let id) where id == socket:
             incoming += network.read(id)
+            if login?.consume(&incoming, world: world) == false { return }
             guard incoming.count >= 4,
                 incoming.count >= 4 + Int(incoming[0..<4].reduce(0) { $0 << 8 | UInt32($1) })
             else {

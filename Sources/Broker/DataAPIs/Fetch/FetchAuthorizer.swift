@@ -39,7 +39,7 @@ final class FetchAuthorizer {
         if let basis = set.authorized, basis.origin === origin, basis.generation == generation { return }
         let isNew = set.authorized == nil
         set.authorized = Basis(origin: origin, generation: generation)
-        if isNew { return }
+        if isNew || Canary.keepsRevokedReads.isChosen { return }
         for slot in set.entries.indices where set.entries[slot] != nil {
             set[slot].decision = .pending
             if denial(of: slot, in: wait) != nil { set.enqueue(slot) }

@@ -31,7 +31,7 @@ package final class GrantCache {
         let key = (context.origin.connection?.number ?? 0) &+ topic.low
         // Fibonacci hashing spreads consecutive connection numbers evenly.
         let index = Int((key &* 0x9E37_79B9_7F4A_7C15) >> (64 - Self.indexBits))
-        let generation = loop.topology.image.acls.generation
+        let generation = Canary.keepsRevokedGrants.isChosen ? 0 : loop.topology.image.acls.generation
         if let grant = grants[index], grant.origin === context.origin, grant.generation == generation,
             grant.access == access
         {
