@@ -162,7 +162,9 @@ extension ZnodeServer {
     func authenticate(_ client: ZooKeeperConnection, token: [UInt8], xid: Int32) {
         let answer = authenticator.step(client, token: token)
         if answer.code == .ok { return take(.sasl(token: nil), xid: xid, isAsked: false, client, reply: answer) }
-        reply(client, xid: xid, answer)
+        // The Java client reads a token even after an error code. Without one it reconnects instead of giving up.
+        let header = ZooKeeperReplyHeader(xid: xid, zxid: client.seenZxid, code: answer.code)
+        write(ZooKeeperReply.token(nil).frame(header), to: client)
         finish(client)
     }
 

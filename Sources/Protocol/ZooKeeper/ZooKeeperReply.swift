@@ -85,8 +85,12 @@ package enum ZooKeeperReply: Equatable, Sendable {
 extension ZooKeeperReply {
     /// The reply's whole frame, as a server sends it.
     package func frame(xid: Int32, zxid: Int64) -> [UInt8] {
-        let header = ZooKeeperReplyHeader(xid: xid, zxid: zxid, code: code)
-        return makeFrame(bodySize: header.size + size) { (out, at) in
+        frame(ZooKeeperReplyHeader(xid: xid, zxid: zxid, code: code))
+    }
+
+    /// For a reply whose header has another code than the body implies.
+    package func frame(_ header: ZooKeeperReplyHeader) -> [UInt8] {
+        makeFrame(bodySize: header.size + size) { (out, at) in
             header.write(out, &at)
             write(out, &at)
         }
