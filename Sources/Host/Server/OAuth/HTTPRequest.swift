@@ -20,12 +20,15 @@ struct HTTPRequest: Sendable {
     var body: String?
 
     private static let addressesMax: Int = 4
+    /// `SSL_OP_IGNORE_UNEXPECTED_EOF`, a macro that Swift does not import.
+    private static let ignoresUnexpectedEOF: UInt64 = 1 << 7
 
     /// What libevent's callbacks report.
     private final class Progress {
         let base: OpaquePointer
         var response: Response?
         var problem: String = "no response in time"
+        private var isExplained: Bool = false
 
         init(base: OpaquePointer) { self.base = base }
 
@@ -51,8 +54,6 @@ struct HTTPRequest: Sendable {
             evbuffer_remove(input, &body, count)
             response = Response(status: Int(evhttp_request_get_response_code(request)), body: body)
         }
-
-        private var isExplained: Bool = false
     }
 
     func send() throws(OAuthError) -> Response {
@@ -124,7 +125,11 @@ struct HTTPRequest: Sendable {
             let connection = evhttp_connection_base_bufferevent_new(base, nil, stream, address, remote.port)
         else { throw exhausted }
         defer { evhttp_connection_free(connection) }
-        if ssl != nil { bufferevent_openssl_set_allow_dirty_shutdown(stream, 1) }
+        if let ssl {
+            // Some servers end the body by closing without a TLS alert. Truncated JSON fails to parse anyway.
+            SSL_set_options(ssl, Self.ignoresUnexpectedEOF)
+            bufferevent_openssl_set_allow_dirty_shutdown(stream, 1)
+        }
         evhttp_connection_set_max_headers_size(connection, 64 << 10)
         evhttp_connection_set_max_body_size(connection, OAuthEndpoint.bytesMax)
 
