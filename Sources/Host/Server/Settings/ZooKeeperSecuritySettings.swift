@@ -30,8 +30,10 @@ extension SettingsReader {
             add(property, "no client could authenticate with SASL; set \(Self.jaasProperty)")
         }
         let usesTLS = pairs("listener.security.protocol.map")[ZooKeeperSettings.listenerName] == "SSL"
-        let clientAuth = text("listener.name.zookeeper.ssl.client.auth")
-        if security.requiredSchemes.contains("x509"), !usesTLS || clientAuth?.lowercased() == "none" {
+        let asksForCertificates = ["listener.name.zookeeper.ssl.client.auth", "ssl.client.auth"].contains {
+            text($0)?.lowercased() != "none"
+        }
+        if security.requiredSchemes.contains("x509"), !usesTLS || !asksForCertificates {
             add(
                 property,
                 "no client could present a certificate; add ZOOKEEPER:SSL to listener.security.protocol.map "
