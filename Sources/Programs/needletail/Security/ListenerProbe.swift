@@ -1,3 +1,4 @@
+import Authentication
 import Client
 import ClientRuntime
 import Messages
