@@ -1,0 +1,127 @@
+"""The runbook of docs/security.md, and the settings that must stop a start or cause a warning."""
+
+import pytest
+from certificates import Authority
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient
+
+from broker import eventually, needletail
+from cluster import Cluster, logged, refused_start
+from coordination import client
+from secured import AUTHORIZER, MODULES, password, sasl_config, scram_login, write_config
+from wire import METADATA, Connection, metadata_body
+from workload import Workload
+
+
+def restart_each(cluster, load, change):
+    for server in cluster.servers:
+        change(server)
+        assert server.stop(30) == 0
+        server.start(40)
+        cluster.wait_ready()
+        load.wait_for_progress()
+
+
+def test_a_plaintext_cluster_is_secured_by_two_rolling_restarts(new_cluster, tmp_path):
+    cluster = new_cluster().start()
+    authority = Authority(tmp_path / "ca")
+    transitional = [f"listener.name.{name}.allow.plaintext" for name in ("plaintext", "controller")]
+
+    def accept_both(server):
+        server.properties |= authority.broker_properties(authority.issue(f"broker-{server.number}"))
+        server.properties |= dict.fromkeys(transitional, "true") | {
+            "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL",
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+            "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
+            "sasl.mechanism.controller.protocol": "SCRAM-SHA-512",
+            "listener.name.plaintext.scram-sha-512.sasl.jaas.config": scram_login("broker"),
+            "listener.name.controller.scram-sha-512.sasl.jaas.config": scram_login("broker"),
+            "authorizer.class.name": AUTHORIZER,
+            "super.users": "User:broker;User:admin;User:ANONYMOUS",
+        }
+
+    def require_security(server):
+        server.properties = {name: value for name, value in server.properties.items() if name not in transitional}
+        server.properties["super.users"] = "User:broker;User:admin"
+
+    with Workload(cluster) as load:
+        for user in ("broker", "admin", "app"):
+            secret = tmp_path / user
+            secret.write_text(password(user))
+            cluster.tool("user", "create", user, "--mechanism", "SCRAM-SHA-512", "--password-file", secret)
+        restart_each(cluster, load, accept_both)
+    assert logged(cluster.servers[0], "still accept plaintext")
+
+    admin = write_config(tmp_path / "admin.properties", sasl_config(authority, "admin"))
+    for resource in ("--topic", "--group", "--transactional-id"):
+        cluster.tool("acl", "add", "--user", "app", "--operation", "all", resource, "*", "--command-config", admin)
+    before = cluster.values("events")
+    cluster.client_config = lambda more=None: Cluster.client_config(
+        cluster, sasl_config(authority, "app") | (more or {})
+    )
+    assert cluster.values("events") == before
+    # A second workload starts from nothing.
+    for topic in ("events", "transfers"):
+        cluster.tool("topic", "delete", topic, "--command-config", admin)
+    with client(cluster.hosts) as znodes:
+        znodes.delete("/workload", recursive=True)
+    with Workload(cluster) as load:
+        restart_each(cluster, load, require_security)
+    cluster.wait_in_sync()
+    with pytest.raises(KafkaException):
+        AdminClient(Cluster.client_config(cluster)).list_topics(timeout=1)
+
+
+PLAIN = {
+    "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT",
+    "sasl.enabled.mechanisms": "PLAIN",
+    "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    "listener.name.plaintext.plain.sasl.jaas.config": (
+        f'{MODULES}.plain.PlainLoginModule required username="a" password="b" user_a="b";'
+    ),
+}
+
+
+@pytest.mark.parametrize(
+    ("properties", "reason"),
+    [
+        ({"authorizer.class.name": "com.example.Ranger"}, "StandardAuthorizer"),
+        ({"authorizer.class.name": AUTHORIZER, "super.users": "admin"}, "User:NAME"),
+        ({"security.inter.broker.protocol": "SSL"}, "no client listener uses SSL"),
+        ({"listener.security.protocol.map": "PLAINTEXT:TLS"}, "unknown protocol"),
+        ({"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,HTTP:SASL_SSL"}, "PLAINTEXT or SSL"),
+        (PLAIN | {"principal.builder.class": "com.example.Builder"}, "ssl.principal.mapping.rules"),
+        (PLAIN | {"client.quota.callback.class": "com.example.Quotas"}, "needletail quota"),
+        (PLAIN | {"ssl.principal.mapping.rules": "RULE:(/x/"}, "ssl.principal.mapping.rules"),
+        (PLAIN | {"sasl.enabled.mechanisms": "PLAIN,GSSAPI"}, "GSSAPI"),
+        ({"audit.log.file": "/dev/null/audit.log"}, "audit.log.file"),
+    ],
+)
+def test_a_setting_that_cannot_be_applied_stops_the_start(make_broker, properties, reason):
+    assert reason in refused_start(make_broker(started=False, **properties))
+
+
+def test_a_plaintext_listener_beyond_loopback_is_reported(make_broker):
+    assert not logged(make_broker(), "WARN")
+    # The warning comes before the listeners open, and this documentation address cannot be bound.
+    exposed = make_broker(started=False, listeners="PLAINTEXT://192.0.2.1:9092")
+    assert "Listeners beyond loopback are not encrypted" in refused_start(exposed)
+
+
+def test_the_audit_file_gets_denials_and_follows_rotation(make_broker, tmp_path):
+    file = tmp_path / "audit.log"
+    broker = make_broker(**{"authorizer.class.name": AUTHORIZER, "audit.log.file": file})
+
+    def is_audited(topic):
+        with Connection(broker.address) as connection:
+            connection.ask(METADATA, 1, metadata_body(topic))
+        return file.exists() and topic in file.read_text()
+
+    eventually(lambda: is_audited("before"), what="the denial in the audit file")
+    assert "principal=User:ANONYMOUS" in file.read_text() and file.stat().st_mode & 0o077 == 0
+    assert not logged(broker, "audit=")
+    file.rename(tmp_path / "audit.log.1")
+    eventually(file.exists, what="a new audit file")
+    names = (f"after-{number}" for number in range(1000))
+    eventually(lambda: is_audited(next(names)), what="a denial in the new file")
+    assert needletail("topic", "create", "t", "--bootstrap", broker.bootstrap).returncode != 0
