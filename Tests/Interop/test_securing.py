@@ -80,6 +80,10 @@ PLAIN = {
         f'{MODULES}.plain.PlainLoginModule required username="a" password="b" user_a="b";'
     ),
 }
+PROVIDERS = {"config.providers": "file,dir,env,vault"} | {
+    f"config.providers.{name}.class": f"org.apache.kafka.common.config.provider.{kind}ConfigProvider"
+    for name, kind in (("file", "File"), ("dir", "Directory"), ("env", "EnvVar"))
+}
 
 
 @pytest.mark.parametrize(
@@ -94,6 +98,13 @@ PLAIN = {
         (PLAIN | {"client.quota.callback.class": "com.example.Quotas"}, "needletail quota"),
         (PLAIN | {"ssl.principal.mapping.rules": "RULE:(/x/"}, "ssl.principal.mapping.rules"),
         (PLAIN | {"sasl.enabled.mechanisms": "PLAIN,GSSAPI"}, "GSSAPI"),
+        (PROVIDERS | {"delegation.token.secret.key": "${env:NO_SUCH_VARIABLE}"}, "NO_SUCH_VARIABLE is not set"),
+        (PROVIDERS | {"delegation.token.secret.key": "${file:/dev/null:key}"}, "has no property 'key'"),
+        (PROVIDERS | {"delegation.token.secret.key": "${vault:a:b}"}, "config.providers.vault.class"),
+        (
+            PROVIDERS | {"config.providers.dir.param.allowed.paths": "/dev/x", "broker.rack": "${dir:/dev:null}"},
+            "not in config.providers.dir.param.allowed.paths",
+        ),
         ({"audit.log.file": "/dev/null/audit.log"}, "audit.log.file"),
     ],
 )
@@ -125,3 +136,20 @@ def test_the_audit_file_gets_denials_and_follows_rotation(make_broker, tmp_path)
     names = (f"after-{number}" for number in range(1000))
     eventually(lambda: is_audited(next(names)), what="a denial in the new file")
     assert needletail("topic", "create", "t", "--bootstrap", broker.bootstrap).returncode != 0
+
+
+def test_config_providers_supply_a_password(make_broker, tmp_path, monkeypatch):
+    (tmp_path / "secrets.properties").write_text("part=old\npart=one\n")
+    (tmp_path / "part").write_text("two")
+    monkeypatch.setenv("PASSWORD_PART", "three")
+    secret = f"${{file:{tmp_path}/secrets.properties:part}}-${{dir:{tmp_path}:part}}-${{env:PASSWORD_PART}}-${{x}}"
+    jaas = f'{MODULES}.plain.PlainLoginModule required username="a" password="b" user_a="{secret}";'
+    broker = make_broker(**PLAIN | PROVIDERS | {"listener.name.plaintext.plain.sasl.jaas.config": jaas})
+    config = {"bootstrap.servers": broker.bootstrap, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
+    admin = AdminClient(config | {"sasl.username": "a", "sasl.password": "one-two-three-${x}"})
+    assert list(admin.list_topics(timeout=30).brokers) == [1]
+
+
+def test_leftover_tls_settings_do_not_stop_a_plaintext_broker(make_broker):
+    broker = make_broker(**{"ssl.principal.mapping.rules": "RULE:(?=x)/y/", "principal.builder.class": "x.Builder"})
+    assert logged(broker, "no effect", "principal.builder.class")

@@ -10,6 +10,8 @@ from certificates import TLSConnection
 
 from broker import eventually
 from cluster import logged
+from ensemble import NeedletailServer
+from ports import free_port
 from secured import TOKEN_SECRET, SecuredCluster, password
 from wire import FETCH, METADATA, Connection, fetch_body, frame, metadata_body, string
 
@@ -197,3 +199,17 @@ def test_plaintext_on_a_tls_port(cluster):
         connection.send(frame(METADATA, 1, metadata_body()))
         assert connection.is_closed_within(10)
     expect_log(cluster, "audit=authentication.failure", "listener=CLIENT", "plaintext")
+
+
+def test_a_broker_without_a_controller_listener_joins_over_tls_and_sasl(cluster):
+    server = NeedletailServer(cluster.directory / "observer", 4, "127.0.0.1", {})
+    own = {name: server.properties[name] for name in ("node.id", "log.dirs", "http.listener", "zookeeper.listeners")}
+    ports = {"CLIENT": server.port} | {name: free_port() for name in cluster.ports[1]}
+    listeners = ",".join(f"{name}://127.0.0.1:{port}" for name, port in ports.items())
+    server.properties = cluster.servers[0].properties | own | {"process.roles": "broker", "listeners": listeners}
+    cluster.format_to_join(server)
+    try:
+        server.start(40)
+        assert server.stop(30) == 0
+    finally:
+        server.kill()

@@ -54,8 +54,9 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         if case .forwarded = current.proof { return true }
         let isPeer = request.clientSoftwareName == PeerConnections.softwareName
         var (principal, address, proof) = (current.principal, current.address, current.proof)
-        if isPeer, !connections.authenticator.admitAsBroker(connection) { return false }
-        if isPeer, !request.forwardedPrincipal.isEmpty {
+        let forwards = isPeer && !request.forwardedPrincipal.isEmpty
+        if isPeer, !connections.authenticator.admitAsBroker(connection, forwards: forwards) { return false }
+        if forwards {
             proof = .forwarded(by: principal, proof.session)
             principal = Principal(request.forwardedPrincipal)
             // The address is stored with each group member.

@@ -43,6 +43,7 @@ struct PeerAuthenticator {
         case send(PeerSASLMessage)
         /// This end has dialed, and may now send its hello.
         case proved
+        /// A refusal with a response is in the audit log.
         case refused(String, response: PeerSASLMessage? = nil)
     }
 
@@ -55,6 +56,8 @@ struct PeerAuthenticator {
         self.turn = turn
         log = AuthenticationLog(turn: turn)
     }
+
+    var failureDelayMs: Int64 { config.security.failureDelayMs }
 
     /// While the listener allows plaintext, attempts alternate, since the peer may not be secured yet.
     func outbound(failures: Int) -> OutboundSecurity {

@@ -43,6 +43,8 @@ final class PeerLinks {
     private var links = [UInt64: PeerLink]()  // By connection.
     private var dialing: PeerDialing
     private var authenticator: PeerAuthenticator
+    /// Failed logins whose response is delayed, oldest first.
+    private var failedLogins: [(due: Instant, link: PeerLink, response: PeerSASLMessage)] = []
     private var conflicts = RepeatedLine()
     private var refusedHellos = RepeatedLine()
     /// Where the voters listen, as the replica said that greeted us last: our log may not say, or name voters that are none any more.
@@ -86,11 +88,16 @@ final class PeerLinks {
     }
 
     func dialWhatIsDue() {
+        while let (due, link, response) = failedLogins.first, due <= turn.now.instant {
+            failedLogins.removeFirst()
+            send(.sasl(response), on: link)
+            turn.close(link.connection)
+        }
         let authenticator = authenticator
         for dial in dialing.takeDue(now: turn.now.instant, tlsListener: { authenticator.outbound(failures: $0).tlsListener }) { turn.emit(.dial(dial)) }
     }
 
-    var nextDial: Instant? { dialing.nextDial }
+    var nextDial: Instant? { Instant.earliest(dialing.nextDial, failedLogins.first?.due) }
 
     /// - Returns: nil when nobody waits for that connection any more.
     func dialed(_ token: UInt64) -> PeerAddress? { dialing.ended(token) }
@@ -138,10 +145,10 @@ final class PeerLinks {
         switch outcome {
         case .send(let message): send(.sasl(message), on: link)
         case .proved: sendHello(on: link, voters, lineage())
-        case .refused(let reason, let response):
-            if let response { send(.sasl(response), on: link) }
-            // A refusal with a response is in the audit log.
-            refuse(link, reason, isLogged: response == nil && refusedHellos.occurred(at: turn.now.instant) != nil)
+        case .refused(let reason, nil): refuse(link, reason, isLogged: refusedHellos.occurred(at: turn.now.instant) != nil)
+        case .refused(_, let response?):
+            link.connection.isPaused = true
+            failedLogins.append((turn.now.instant.adding(milliseconds: authenticator.failureDelayMs), link, response))
         }
     }
 
@@ -190,7 +197,7 @@ final class PeerLinks {
     /// - Parameter consumed: how many of the bytes are done with; moved on.
     func takeFrame(from bytes: UnsafeRawBufferPointer, _ consumed: inout Int, on link: PeerLink) -> PeerFrame? {
         let connection = link.connection
-        guard bytes.count - consumed >= 4, !connection.isClosing, !connection.isClosed else { return nil }
+        guard bytes.count - consumed >= 4, !connection.isPaused, !connection.isClosing, !connection.isClosed else { return nil }
         let length = Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: consumed, as: UInt32.self)))
         guard isAcceptable(frameLength: length, on: connection) else {
             refuse(link, "invalid frame length \(length)")

@@ -15,6 +15,8 @@ struct TLSMaterial: Sendable {
         case peers
         /// Like `peers`, and this node must accept its own certificate, as Kafka requires.
         case interBroker
+        /// This node does not open the listener, and needs no certificate unless its peers require one.
+        case outbound
     }
 
     /// What the contexts were, or could not be, loaded from.
@@ -115,6 +117,11 @@ struct TLSMaterial: Sendable {
     private static func load(
         _ settings: TLSSettings, _ role: Role
     ) throws(TLSError) -> ListenerTLS.Contexts {
+        if role == .outbound {
+            let client = try TLSContext(settings, role: .client)
+            // Nothing is accepted, so `server` only supplies the certificate's expiry.
+            return ListenerTLS.Contexts(server: client, client: client)
+        }
         var contexts = ListenerTLS.Contexts(server: try TLSContext(settings, role: .server), client: nil)
         if role == .clients { return contexts }
         let client = try TLSContext(settings, role: .client)
@@ -158,8 +165,9 @@ extension TLSMaterial {
         for definition in settings.tls {
             let name = definition.name
             let isController = settings.controllerListeners.contains { $0.name == name }
-            let role: Role =
+            var role: Role =
                 name == settings.interBrokerListener ? .interBroker : isController ? .peers : .clients
+            if !isController, name == settings.broker.security.controllerListener { role = .outbound }
             do throws(TLSError) {
                 loaded.append(
                     try TLSMaterial(definition, role: role, logger: logger))

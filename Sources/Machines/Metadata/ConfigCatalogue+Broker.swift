@@ -194,8 +194,8 @@ extension ConfigCatalogue {
                     "How often Kafka purges completed delayed requests. Needletail removes them immediately.")
             ])
         }
-        addLater(
-            [.init(.list, "config.providers", "", "Java classes that supply property values from external sources.")],
-            reach: .clusterWide)
+        add(
+            "config.providers", .list, "", reach: .clusterWide, .atStart,
+            does: "Names of the providers that replace ${NAME:PATH:KEY} in the configuration file.")
     }
 }

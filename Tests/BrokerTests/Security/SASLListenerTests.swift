@@ -187,6 +187,7 @@ struct SASLListenerTests {
         let harness = harness(.plain(allowsPlaintext: true))
         let (plain, encrypted) = (harness.connect(), harness.connect())
         encrypted.connection.transport = .tls(subject: nil)
+        #expect(!plain.connection.awaitsAuthentication)
         #expect(try isServed(plain, by: harness))
         #expect(plain.connection.client.origin.principal == .anonymous)
         #expect(try !isServed(encrypted, by: harness))
@@ -222,6 +223,24 @@ struct SASLListenerTests {
         #expect(
             (origin.kind == .peer) == isAccepted
                 && (origin.principal == Principal("User:admin")) == isAccepted)
+    }
+
+    @Test func `CLUSTER_ACTION alone does not let a peer act as another principal`() throws {
+        let harness = LoopHarness {
+            $0.security.listeners["PLAINTEXT"] = .plain()
+            $0.authorizer = StandardAuthorizer(superUsers: [Principal("User:admin")], allowsIfNoACL: true)
+        }
+        let registration = BrokerRegistration(
+            id: 1, epoch: 1, incarnation: .zero, endpoints: [], isFenced: false)
+        harness.broker.topology.update { $0.image.replay(.brokerRegistered(registration), at: 0) }
+        let peer = harness.connect()
+        try harness.logIn("alice", from: peer)
+        var request = ApiVersionsRequest()
+        (request.clientSoftwareName, request.clientSoftwareVersion) = (PeerConnections.softwareName, "1")
+        #expect(try harness.ask(request, version: 3, from: peer).errorCode == 0)
+        request.forwardedPrincipal = "User:admin"
+        #expect(try harness.ask(request, version: 3, from: peer).errorCode != 0)
+        #expect(peer.connection.client.origin.principal == Principal("User:alice"))
     }
 
     @Test func `a flood of failures is summarized`() throws {

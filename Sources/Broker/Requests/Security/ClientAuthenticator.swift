@@ -39,7 +39,7 @@ package final class ClientAuthenticator {
     func opened(_ connection: BrokerConnection) {
         let security = settings[connection.listener]
         if security.securityProtocol == .plaintext { return complete(connection) }
-        connection.awaitsAuthentication = security.securityProtocol.usesSASL
+        connection.awaitsAuthentication = security.securityProtocol.usesSASL && !security.allowsPlaintext
     }
 
     /// Also for a connection that comes from another loop, whose origin says when its session ends.
@@ -130,12 +130,19 @@ package final class ClientAuthenticator {
     }
 
     /// Whether the sender may act as a broker: forward requests, and be exempt from quotas.
-    package func admitAsBroker(_ connection: BrokerConnection) -> Bool {
+    /// - Parameter forwards: it wants to act as another principal, which only a super user may.
+    package func admitAsBroker(_ connection: BrokerConnection, forwards: Bool) -> Bool {
         if !connection.client.isAuthenticationComplete, !admitAsPlaintext(connection) {
             noteFailure(connection, "a broker did not authenticate; this listener requires SASL")
             return false
         }
         let origin = connection.client.origin
+        if forwards, loop.broker.config.authorizer?.isSuperUser(origin.principal) == false {
+            log.denied(
+                connection, origin.principal,
+                reason: "only super.users may forward requests of other principals")
+            return false
+        }
         if loop.broker.config.isBroker(origin, in: loop.topology.image) { return true }
         log.denied(
             connection, origin.principal,

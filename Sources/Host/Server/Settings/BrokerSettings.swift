@@ -48,6 +48,7 @@ package struct BrokerSettings: Sendable {
 
     /// - Throws: every problem there is, with its place.
     package init(_ properties: Properties) throws(SettingsProblems) {
+        let properties = ConfigProviders.resolve(properties)
         var reader = SettingsReader(properties)
         reader.checkAll()
         nodeID = reader.nodeID()
@@ -98,9 +99,10 @@ package struct BrokerSettings: Sendable {
         broker.autoCreateTopics = reader.isOn("auto.create.topics.enable")
         broker.requestPartitionsMax = reader.int("max.request.partition.size.limit")
         broker.requestForwarding = RequestForwarding(rawValue: reader.text("request.forwarding") ?? "") ?? .auto
-        let protocols = ListenerProtocols(clients: listeners, controllers: controllerListeners, &reader)
+        // A node that is not a voter dials this listener without opening it.
+        let controllerListener = Self.first(forReplicas, of: all)?.name ?? forReplicas.first
+        let protocols = ListenerProtocols(clients: listeners, controllers: controllerListeners, dialed: controllerListener, &reader)
         broker.interBrokerListener = protocols.interBrokerListener
-        let controllerListener = Self.first(forReplicas, of: all)?.name
         let security = SecurityReader(properties)
         var sasl = SASLSettingsReader(properties)
         let dialed = [
@@ -112,7 +114,7 @@ package struct BrokerSettings: Sendable {
         saslServices = sasl.finish(reader: &reader)
         let superUsers = security.superUsers(&reader)
         broker.authorizer = security.authorizer(superUsers: superUsers, &reader)
-        let listening = (all + zookeeperListeners + [httpListener].compactMap { $0 }).map(\.name)
+        let listening = (all + zookeeperListeners + [httpListener].compactMap { $0 }).map(\.name) + [controllerListener].compactMap { $0 }
         let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
         self.tls = tls
         broker.quotas = Self.quotas(reader)

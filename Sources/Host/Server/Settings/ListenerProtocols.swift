@@ -7,7 +7,10 @@ struct ListenerProtocols {
     /// Nil: the first plaintext listener with an address of its own.
     private(set) var interBrokerListener: String?
 
-    init(clients: [Listener], controllers: [Listener], _ reader: inout SettingsReader) {
+    /// The controller listener, if this node only connects to it.
+    private(set) var dialedOnly: String?
+
+    init(clients: [Listener], controllers: [Listener], dialed: String?, _ reader: inout SettingsReader) {
         let map = reader.pairs("listener.security.protocol.map")
         for (name, text) in map.sorted(by: <) where SecurityProtocol(rawValue: text) == nil {
             let known = SecurityProtocol.allCases.map(\.rawValue).joined(separator: ", ")
@@ -17,6 +20,9 @@ struct ListenerProtocols {
         }
         for listener in clients + controllers {
             byListener[listener.name] = map[listener.name].flatMap(SecurityProtocol.init)
+        }
+        if let dialed, controllers.isEmpty {
+            (dialedOnly, byListener[dialed]) = (dialed, map[dialed].flatMap(SecurityProtocol.init))
         }
         for listener in clients where map[listener.name] == nil {
             let hint =

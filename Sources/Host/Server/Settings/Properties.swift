@@ -62,6 +62,21 @@ package struct Properties: Sendable {
         if self[name] == nil { properties.append(Property(name: name, value: value, place: "default")) }
     }
 
+    /// - Parameter change: returns a property's new value, or nil to drop it.
+    func rewritten(_ change: (Property, inout [SettingsProblem]) -> String?) -> Properties {
+        var result = Properties()
+        result.problems = problems
+        for property in properties {
+            guard let value = change(property, &result.problems) else { continue }
+            result.properties.append(Property(name: property.name, value: value, place: property.place))
+        }
+        return result
+    }
+
+    static func lastValue(of name: String, in text: String) -> String? {
+        logicalLines(text).compactMap { try? split($0.0).get() }.last { $0.name == name }?.value
+    }
+
     package subscript(name: String) -> String? { property(name)?.value }
     package func property(_ name: String) -> Property? { properties.first { $0.name == name } }
 

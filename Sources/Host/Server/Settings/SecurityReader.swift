@@ -23,7 +23,8 @@ struct SecurityReader {
     ) -> SecuritySettings {
         var settings = SecuritySettings()
         for (name, securityProtocol) in protocols.byListener.sorted(by: { $0.key < $1.key }) {
-            settings.listeners[name] = listener(name, securityProtocol, &sasl, &reader)
+            let isOpened = name != protocols.dialedOnly
+            settings.listeners[name] = listener(name, securityProtocol, isOpened: isOpened, &sasl, &reader)
         }
         for (name, property) in dialed where protocols[name].usesSASL {
             settings.listeners[name]?.login = sasl.login(
@@ -37,13 +38,15 @@ struct SecurityReader {
     }
 
     private func listener(
-        _ name: String, _ securityProtocol: SecurityProtocol, _ sasl: inout SASLSettingsReader,
+        _ name: String, _ securityProtocol: SecurityProtocol, isOpened: Bool,
+        _ sasl: inout SASLSettingsReader,
         _ reader: inout SettingsReader
     ) -> ListenerSecurity {
         var security = ListenerSecurity()
         security.securityProtocol = securityProtocol
         security.allowsPlaintext =
             securityProtocol != .plaintext && reader.isOn(property("allow.plaintext", of: name))
+        guard isOpened, securityProtocol != .plaintext else { return security }
         let rules = property("ssl.principal.mapping.rules", of: name)
         do {
             security.principalMapping = try PrincipalMapping(rules: reader.text(rules) ?? "DEFAULT")
