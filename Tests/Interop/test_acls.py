@@ -245,8 +245,8 @@ def test_an_admin_client_changes_and_sees_only_what_it_may(scene):
     scene.allow("alice", TOPIC, mine, CREATE, READ)
     admin = AdminClient(scene.config("alice"))
     futures = admin.create_topics([NewTopic(mine, 1), NewTopic(scene.prefix + "foreign", 1)])
-    futures.pop(mine).result(15)
-    assert code(lambda: result(futures)) == "TOPIC_AUTHORIZATION_FAILED"
+    result(futures[mine])
+    assert code(lambda: result(futures[scene.prefix + "foreign"])) == "TOPIC_AUTHORIZATION_FAILED"
     scene.settle()
     assert [name for name in admin.list_topics(timeout=15).topics if name.startswith(scene.prefix)] == [mine]
     described = result(admin.describe_topics(TopicCollection([mine]), include_authorized_operations=True))
