@@ -192,4 +192,18 @@ struct SASLSettingsTests {
         #expect(
             reader.problems.count == 1 && reader.problems[0].message.contains(problem), "\(reader.problems)")
     }
+
+    @Test func `an unusable JAAS file stops only a ZooKeeper port that depends on it`() {
+        let options = "-Djava.security.auth.login.config=\(TemporaryDirectory().path)/missing"
+        for (setting, isFatal) in [("", false), ("zookeeper.superUser=root", true)] {
+            let properties = Properties(
+                parsing: "zookeeper.listeners=127.0.0.1:2181\n" + setting, source: "f")
+            var reader = SettingsReader(properties)
+            var sasl = SASLSettingsReader(properties, javaOptions: options)
+            let warnings = sasl.finish(reader: &reader).warnings
+            _ = reader.zooKeeperSecurity(javaOptions: options)
+            #expect(reader.problems.count == (isFatal ? 1 : 0))
+            #expect(warnings.count == (isFatal ? 0 : 1))
+        }
+    }
 }

@@ -109,6 +109,9 @@ struct SASLSettingsReader {
             let message = "These SASL properties have no effect, because no listener or login uses them."
             services.warnings.append((message, "properties", unused.joined(separator: ",")))
         }
+        if let reason = reader.ignoredZooKeeperLoginProblem(javaOptions: javaOptions) {
+            services.warnings.append(("The ZooKeeper port does not offer SASL.", "reason", reason))
+        }
         return services
     }
 

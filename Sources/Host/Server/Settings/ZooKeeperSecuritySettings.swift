@@ -7,10 +7,17 @@ extension SettingsReader {
     private static let jaasProperty: String = "zookeeper.sasl.jaas.config"
     private static let digestModule: String = "org.apache.zookeeper.server.auth.DigestLoginModule"
 
-    mutating func zooKeeperSecurity() -> ZooKeeperSecurity {
+    mutating func zooKeeperSecurity(javaOptions: String = SASLLoginFile.javaOptionsOfProcess)
+        -> ZooKeeperSecurity
+    {
         var security = ZooKeeperSecurity()
         guard !list("zookeeper.listeners").isEmpty else { return security }
-        security.passwords = zooKeeperPasswords()
+        do throws(SecurityConfigurationError) {
+            security.passwords = try zooKeeperPasswords(javaOptions)
+        } catch {
+            let source = isSet(Self.jaasProperty) ? Self.jaasProperty : SASLLoginFile.property
+            if dependsOnZooKeeperUsers { add(source, error.description) }
+        }
         security.keepsFailedClients = isOn("zookeeper.allowSaslFailedClients")
         security.superUsers = Set(list("zookeeper.superUser").map(\.exact))
         security.superSubject = text("zookeeper.X509AuthenticationProvider.superUser").flatMap {
@@ -42,30 +49,48 @@ extension SettingsReader {
         return security
     }
 
-    /// From the property, or else from the section `Server` of the static JAAS file.
-    private mutating func zooKeeperPasswords() -> [ExactText: String] {
-        var entries: [JAASEntry] = []
-        var source = Self.jaasProperty
+    /// Why the static JAAS file gives the ZooKeeper port no users, if that does not stop the start.
+    func ignoredZooKeeperLoginProblem(javaOptions: String) -> String? {
+        if list("zookeeper.listeners").isEmpty || dependsOnZooKeeperUsers { return nil }
         do throws(SecurityConfigurationError) {
-            if let text = text(source), !text.isEmpty {
-                entries = [try JAASEntry(parsing: text)]
-            } else {
-                source = SASLLoginFile.property
-                entries =
-                    try SASLLoginFile(javaOptions: SASLLoginFile.javaOptionsOfProcess).section("Server") ?? []
-            }
+            _ = try zooKeeperPasswords(javaOptions)
+            return nil
         } catch {
-            add(source, error.description)
+            return error.description
+        }
+    }
+
+    /// A broker without any of these settings may have a `KAFKA_OPTS` that was never meant for it.
+    private var dependsOnZooKeeperUsers: Bool {
+        [Self.jaasProperty, "authorizer.class.name", "zookeeper.superUser"].contains { isSet($0) }
+            || isOn("zookeeper.sessionRequireClientSASLAuth") || isOn("zookeeper.enforce.auth.enabled")
+    }
+
+    private func isSet(_ name: String) -> Bool { text(name)?.isEmpty == false }
+
+    /// From the property, or else from the section `Server` of the static JAAS file.
+    private func zooKeeperPasswords(_ javaOptions: String) throws(SecurityConfigurationError) -> [ExactText:
+        String]
+    {
+        let entries: [JAASEntry]
+        if let text = text(Self.jaasProperty), !text.isEmpty {
+            entries = [try JAASEntry(parsing: text)]
+        } else {
+            entries = try SASLLoginFile(javaOptions: javaOptions).section("Server") ?? []
+        }
+        if entries.isEmpty { return [:] }
+        guard entries.allSatisfy({ $0.loginModule == Self.digestModule }) else {
+            throw SecurityConfigurationError(
+                "the ZooKeeper port supports only the login module \(Self.digestModule)")
         }
         var passwords: [ExactText: String] = [:]
         for entry in entries { passwords.merge(entry.options(prefixed: "user_")) { $1 } }
-        if entries.contains(where: { $0.loginModule != Self.digestModule }) {
-            add(source, "the ZooKeeper port supports only the login module \(Self.digestModule)")
-        } else if !entries.isEmpty && passwords.isEmpty {
-            add(source, "the ZooKeeper port has no users; add options of the form user_NAME=\"PASSWORD\"")
-        } else if !passwords.isEmpty && !DigestMD5.isAvailable {
-            add(
-                source,
+        guard !passwords.isEmpty else {
+            throw SecurityConfigurationError(
+                "the ZooKeeper port has no users; add options of the form user_NAME=\"PASSWORD\"")
+        }
+        guard DigestMD5.isAvailable else {
+            throw SecurityConfigurationError(
                 "DIGEST-MD5 needs MD5, which OpenSSL's configuration disables; use client certificates")
         }
         return passwords
