@@ -25,6 +25,24 @@ struct FuzzTests {
         }.filter { $0 != bytes(original) }
     }
 
+    private static let oversized: [(SASLMechanism, String, String, Int, String)] = [
+        (SASLMechanism.scramSHA256, "n,,n=user,r=a", ",a=b", 100, "malformed"),
+        (.scramSHA256, "n,,n=user,r=a", ",a=b", 130_000, "at most"),
+        (.plain, "\0tim\0", "x", 9000, "at most"), (.oauthBearer, "n,,", "\u{1}", 1000, "malformed"),
+        (.oauthBearer, "n,,", "x", 70_000, "at most"),
+    ]
+
+    @Test func `messages have a limited size and number of fields`() {
+        for (mechanism, start, unit, count, reason) in Self.oversized {
+            var server = SASLServer(
+                mechanism, settings: SASLServerSettings(mechanisms: [mechanism]), entropy: .system)
+            let message = bytes(start + String(repeating: unit, count: count))
+            #expect(
+                server.step(message, credentials: TestCredentials(), nowMs: 0).failure?.reason.contains(
+                    reason) == true)
+        }
+    }
+
     @Test func `no changed SCRAM exchange authenticates`() {
         var credentials = TestCredentials()
         credentials.set("user", password: "pencil", salt: ScramTests.salt)

@@ -63,16 +63,23 @@ struct PasswordVerifierTests {
         #expect(verify("alice", "secret") == .refused)
     }
 
-    @Test mutating func `guesses are throttled, by address and in total, but remembered passwords are not`() {
-        #expect(verify("alice", "secret", nowMs: 0) == .accepted(.scramSHA512))
-        let fromOne = (0..<20).map { verify("alice", "\($0)", nowMs: 1000) }.count { $0 == .refused }
-        let fromMany = (0..<20).map { verify("bob", "x", from: "\($0)", nowMs: 1000) }.count {
+    @Test mutating func `after too many failures an address learns nothing until the next second`() {
+        #expect(verify("alice", "secret") == .accepted(.scramSHA512))
+        let refusals = (0..<20).map { verify("alice", "\($0)") }.count { $0 == .refused }
+        #expect(refusals == PasswordVerifier.failuresPerSecondAndAddress)
+        #expect(verify("alice", "secret") == .throttled)
+        #expect(verify("tim", "plain") == .throttled)
+        #expect(verify("tim", "plain", from: "b") == .accepted(.plain))
+        #expect(verify("alice", "secret", nowMs: 1000) == .accepted(.scramSHA512))
+    }
+
+    @Test mutating func `guesses from many addresses share a budget that remembered passwords do not need`() {
+        #expect(verify("alice", "secret") == .accepted(.scramSHA512))
+        let refusals = (0..<20).map { verify("bob", "x", from: "\($0)", nowMs: 1000) }.count {
             $0 == .refused
         }
-        #expect(fromOne == PasswordVerifier.checksPerSecondAndAddress)
-        #expect(fromOne + fromMany == PasswordVerifier.checksPerSecond)
+        #expect(refusals == PasswordVerifier.derivationsPerSecond)
         #expect(verify("alice", "secret", nowMs: 1000) == .accepted(.scramSHA512))
-        #expect(verify("alice", "wrong", nowMs: 2000) == .refused)
     }
 }
 

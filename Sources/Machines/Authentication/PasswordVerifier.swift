@@ -3,18 +3,18 @@ import Vocabulary
 
 /// Checks passwords that arrive in the clear, as in HTTP Basic, against PLAIN users and SCRAM credentials.
 ///
-/// A check against a SCRAM credential runs PBKDF2. Passwords that have passed are remembered, and the rate of
-/// other checks is limited, so that guesses cannot occupy the calling thread.
+/// An address that has failed too often is refused before any comparison, which limits guessing. A check against
+/// a SCRAM credential runs PBKDF2, so passwords that have passed are remembered, and other checks share a budget.
 package struct PasswordVerifier: Sendable {
     package enum Outcome: Equatable, Sendable {
         case accepted(SASLMechanism)
         case refused
-        /// Too many checks in this second. The password was not examined.
+        /// Too many checks in this second.
         case throttled
     }
 
-    package static let checksPerSecond: Int = 10
-    package static let checksPerSecondAndAddress: Int = 4
+    package static let derivationsPerSecond: Int = 10
+    package static let failuresPerSecondAndAddress: Int = 4
     private static let rememberedMax: Int = 1024
 
     private let listeners: [SASLServerSettings]
@@ -22,7 +22,9 @@ package struct PasswordVerifier: Sendable {
     /// By keyed hash of user and password. An entry counts only while its credential is the current one.
     private var remembered: [[UInt8]: (mechanism: ScramMechanism, credential: ScramCredential)] = [:]
     private var second: Int64 = 0
-    private var checkedAddresses: [String] = []
+    /// Both count the current second, so they cannot grow beyond what one thread handles in that time.
+    private var derivations: Int = 0
+    private var failures: [String: Int] = [:]
 
     package init(listeners: [SASLServerSettings], entropy: Entropy) {
         self.listeners = listeners
@@ -33,6 +35,15 @@ package struct PasswordVerifier: Sendable {
     package mutating func verify(
         user: String, password: String, from address: String, credentials: some CredentialStore, nowMs: Int64
     ) -> Outcome {
+        if nowMs / 1000 != second { (second, derivations, failures) = (nowMs / 1000, 0, [:]) }
+        guard failures[address, default: 0] < Self.failuresPerSecondAndAddress else { return .throttled }
+        let outcome = check(user: user, password: password, credentials: credentials)
+        if outcome == .refused || outcome == .throttled { failures[address, default: 0] += 1 }
+        return outcome
+    }
+
+    private mutating func check(user: String, password: String, credentials: some CredentialStore) -> Outcome
+    {
         if listeners.contains(where: {
             $0.mechanisms.contains(.plain) && $0.isPlainPassword(password, of: user)
         }) {
@@ -49,7 +60,8 @@ package struct PasswordVerifier: Sendable {
         {
             return .accepted(known.mechanism.sasl)
         }
-        guard admit(address, nowMs: nowMs) else { return .throttled }
+        guard derivations < Self.derivationsPerSecond else { return .throttled }
+        derivations += 1
         for mechanism in mechanisms {
             // An unknown user costs as much as a known one, so that the time does not tell them apart.
             let stored =
@@ -63,14 +75,5 @@ package struct PasswordVerifier: Sendable {
             return .accepted(mechanism.sasl)
         }
         return .refused
-    }
-
-    private mutating func admit(_ address: String, nowMs: Int64) -> Bool {
-        if nowMs / 1000 != second { (second, checkedAddresses) = (nowMs / 1000, []) }
-        guard checkedAddresses.count < Self.checksPerSecond,
-            checkedAddresses.count(where: { $0 == address }) < Self.checksPerSecondAndAddress
-        else { return false }
-        checkedAddresses.append(address)
-        return true
     }
 }

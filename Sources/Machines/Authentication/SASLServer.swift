@@ -79,6 +79,10 @@ package struct SASLServer: Sendable {
         guard settings.mechanisms.contains(mechanism) else {
             return .failed(.malformed("The mechanism \(mechanism.rawValue) is not enabled on this listener."))
         }
+        guard message.count <= messageBytesMax else {
+            return .failed(
+                .malformed("A \(mechanism.rawValue) message may have at most \(messageBytesMax) bytes."))
+        }
         do throws(SASLFailure) {
             switch current {
             case .started:
@@ -96,9 +100,12 @@ package struct SASLServer: Sendable {
         }
     }
 
+    /// Parsing runs on an event loop for anybody, so its cost must be small. Tokens with many claims are large.
+    private var messageBytesMax: Int { mechanism == .oauthBearer ? 64 << 10 : 8 << 10 }
+
     /// RFC 4616.
     private func checkPassword(_ message: [UInt8]) throws(SASLFailure) -> SASLStep {
-        let fields = String(validating: message, as: UTF8.self)?.fields(separatedBy: "\0") ?? []
+        let fields = String(validating: message, as: UTF8.self)?.fields(separatedBy: "\0", maxSplits: 3) ?? []
         guard fields.count == 3 else {
             throw .malformed(
                 "A PLAIN message must be an authorization id, a user name and a password in UTF-8.")

@@ -8,6 +8,13 @@ extension String {
         exact.split(separator: separator, maxSplits: maxSplits, omittingEmptySubsequences: false)
     }
 
+    /// The fields of a peer's message. Empty if it has more than any client sends.
+    func limitedFields(separatedBy separator: Unicode.Scalar) -> [String] {
+        let fieldsMax = 64
+        let parts = fields(separatedBy: separator, maxSplits: fieldsMax)
+        return parts.count <= fieldsMax ? parts : []
+    }
+
     /// The rest of the string, if it starts with `prefix`.
     func removing(prefix: String) -> String? {
         exact.hasPrefix(prefix) ? String(decoding: utf8.dropFirst(prefix.utf8.count), as: UTF8.self) : nil
@@ -34,8 +41,8 @@ enum SASLName {
     }
 
     static func decode(_ text: String) -> String? {
-        guard !text.isEmpty, !text.utf8.contains(0) else { return nil }
-        let parts = text.fields(separatedBy: "=")
+        let parts = text.limitedFields(separatedBy: "=")
+        guard !text.isEmpty, !parts.isEmpty, !text.utf8.contains(0) else { return nil }
         var name = parts[0]
         for part in parts.dropFirst() {
             if let rest = part.removing(prefix: "2C") {

@@ -13,7 +13,7 @@ package struct BearerMessage {
 
     init(parsing message: [UInt8]) throws(SASLFailure) {
         let (header, rest) = try GS2Header.split(message)
-        let fields = rest.fields(separatedBy: Unicode.Scalar(Self.separator))
+        let fields = rest.limitedFields(separatedBy: Unicode.Scalar(Self.separator))
         guard fields.count >= 4, fields[0].isEmpty, fields.suffix(2).allSatisfy(\.isEmpty) else {
             throw .malformed("The OAUTHBEARER message is malformed.")
         }
@@ -48,7 +48,7 @@ package struct BearerMessage {
     }
 
     private static func token(inAuthorization value: String) -> String? {
-        let words = value.fields(separatedBy: " ").filter { !$0.isEmpty }
+        let words = value.limitedFields(separatedBy: " ").filter { !$0.isEmpty }
         return words.count == 2 && words[0].lowercased() == "bearer" ? words[1] : nil
     }
 }

@@ -14,6 +14,8 @@ package struct JSONWebSignature {
     ]
     /// Limits the work for a token that names no key.
     private static let maximumCandidates: Int = 8
+    /// The header is parsed before the signature is checked. This has room for a certificate chain.
+    private static let headerBytesMax: Int = 8 << 10
 
     /// Not to be trusted before `verify` has succeeded.
     package let payload: [UInt8]
@@ -25,7 +27,8 @@ package struct JSONWebSignature {
     package init(parsing token: String) throws(SASLFailure) {
         let parts = token.fields(separatedBy: ".", maxSplits: 3)
         let decoded = parts.compactMap { Base64.decode($0, alphabet: .url) }
-        guard parts.count == 3, decoded.count == 3, let header = JSONValue(parsing: decoded[0]),
+        guard parts.count == 3, decoded.count == 3, decoded[0].count <= Self.headerBytesMax,
+            let header = JSONValue(parsing: decoded[0]),
             let algorithm = header["alg"]?.string
         else { throw .invalidToken("The token is not a JSON Web Token.") }
         guard header["crit"] == nil else {

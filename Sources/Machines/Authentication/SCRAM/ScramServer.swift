@@ -103,7 +103,7 @@ private struct ClientFirst: Sendable {
 
     init(parsing message: [UInt8]) throws(SASLFailure) {
         let (header, bare) = try GS2Header.split(message)
-        let fields = bare.fields(separatedBy: ",")
+        let fields = bare.limitedFields(separatedBy: ",")
         guard !bare.exact.hasPrefix("m=") else {
             throw .malformed("Mandatory SCRAM extensions are not supported.")
         }
@@ -130,7 +130,7 @@ private struct ClientFinal {
     let withoutProof: String
 
     init(parsing message: [UInt8], user: String) throws(SASLFailure) {
-        let fields = String(validating: message, as: UTF8.self)?.fields(separatedBy: ",") ?? []
+        let fields = String(validating: message, as: UTF8.self)?.limitedFields(separatedBy: ",") ?? []
         guard fields.count >= 3,
             let binding = fields[0].removing(prefix: "c=").flatMap({ Base64.decode($0) }),
             let nonce = fields[1].removing(prefix: "r="), fields.dropFirst(2).allSatisfy(isExtension),
