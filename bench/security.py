@@ -4,7 +4,8 @@
     .venv/bin/python bench/security.py --binary .build-release/release/needletail
 
 throughput  confluent-kafka, idempotent with acks=all, 1 KiB records in 16 KiB batches to 6 partitions: through
-            a TLS listener and through a plaintext listener of the same broker, with and without fsync.
+            a TLS listener and through a plaintext listener of the same broker, with and without fsync. Then
+            `needletail bench produce` without fsync, whose prebuilt 256 KiB batches show the broker's limit.
 acls        The same with 100 B records and no fsync: one broker with and without 10,000 unrelated ACLs, half of
             them prefixed, and a second broker without an authorizer.
 handshakes  The p99 of single records that confluent-kafka produces over TLS every 2 ms, with and without
@@ -16,12 +17,14 @@ The clients share the broker's cores and encrypt too, so compare the broker's CP
 """
 
 import argparse
+import json
 import multiprocessing
 import os
 import resource
 import socket
 import ssl
 import statistics
+import subprocess
 import sys
 import tempfile
 import time
@@ -121,6 +124,18 @@ def compare(name: str, old: list[regression.Sample], new: list[regression.Sample
         row(f"{name}, {unit}", medians[0], medians[1], ratio(secured, base), goal)
 
 
+def load_generator(options: argparse.Namespace, target: Target) -> regression.Sample:
+    with target.topic(caching=True) as topic, tempfile.NamedTemporaryFile("w") as config:
+        config.writelines(f"{name}={value}\n" for name, value in target.security.items())
+        config.flush()
+        command = [options.binary, "bench", "produce", "-b", target.bootstrap, "--command-config", config.name]
+        command += ["--topic", topic, "--duration", f"{round(options.seconds * 1000)}ms"]
+        command += ["--json", "-", "--no-progress", f"--broker-pid={target.pids[0]}"]
+        os.sync()
+        result = json.loads(subprocess.check_output(command))
+        return regression.Sample(result["recordsPerSecond"], result["broker"]["cpuSecondsPerMillionRecords"])
+
+
 def throughput(options: argparse.Namespace) -> None:
     with started(options) as server:
 
@@ -134,6 +149,12 @@ def throughput(options: argparse.Namespace) -> None:
         for name, caching in [("TLS produce", False), ("TLS produce without fsync", True)]:
             plaintext, tls = measure(caching)
             compare(name, plaintext, tls, "at least 0.8")
+        plaintext, tls = alternating(
+            options.rounds,
+            lambda: load_generator(options, server.plaintext),
+            lambda: load_generator(options, server.tls),
+        )
+        compare("TLS produce without fsync, needletail bench", plaintext, tls, "")
 
 
 def allow(admin: AdminClient, principal: str, topics: list[tuple[str, ResourcePatternType]]) -> None:
