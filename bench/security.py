@@ -4,8 +4,10 @@
     .venv/bin/python bench/security.py --binary .build-release/release/needletail
 
 throughput  confluent-kafka, idempotent with acks=all, 1 KiB records in 16 KiB batches to 6 partitions: through
-            a TLS listener and through a plaintext listener of the same broker, with and without fsync. Then
-            `needletail bench produce` without fsync, whose prebuilt 256 KiB batches show the broker's limit.
+            a TLS listener and through a plaintext listener of the same broker, with and without fsync.
+            Without compression, librdkafka 2.16 makes two TLS records and two system calls for each of these
+            records, which limits the result; with lz4 it writes whole batches. Then `needletail bench produce`
+            without fsync, whose prebuilt 256 KiB batches show the broker's limit.
 acls        The same with 100 B records and no fsync: one broker with and without 10,000 unrelated ACLs, half of
             them prefixed, and a second broker without an authorizer.
 handshakes  The p99 of single records that confluent-kafka produces over TLS every 2 ms, with and without
@@ -30,7 +32,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from multiprocessing.connection import Connection as Pipe
 from pathlib import Path
 from typing import Any
@@ -64,11 +66,11 @@ AUTHORIZER = {
 class Target(regression.Cluster):
     """One listener of a broker."""
 
-    security: dict[str, str] = field(default_factory=dict)
+    options: dict[str, str] = field(default_factory=dict)
 
     @property
     def settings(self) -> dict[str, Any]:
-        return super().settings | self.security
+        return super().settings | self.options
 
 
 @dataclass(frozen=True)
@@ -126,7 +128,7 @@ def compare(name: str, old: list[regression.Sample], new: list[regression.Sample
 
 def load_generator(options: argparse.Namespace, target: Target) -> regression.Sample:
     with target.topic(caching=True) as topic, tempfile.NamedTemporaryFile("w") as config:
-        config.writelines(f"{name}={value}\n" for name, value in target.security.items())
+        config.writelines(f"{name}={value}\n" for name, value in target.options.items())
         config.flush()
         command = [options.binary, "bench", "produce", "-b", target.bootstrap, "--command-config", config.name]
         command += ["--topic", topic, "--duration", f"{round(options.seconds * 1000)}ms"]
@@ -139,22 +141,27 @@ def load_generator(options: argparse.Namespace, target: Target) -> regression.Sa
 def throughput(options: argparse.Namespace) -> None:
     with started(options) as server:
 
-        def measure(caching: bool) -> list[list[Any]]:
+        def measure(caching: bool, codec: str) -> list[list[Any]]:
+            plaintext, tls = (
+                replace(target, options=target.options | {"compression.type": codec})
+                for target in (server.plaintext, server.tls)
+            )
             return alternating(
                 options.rounds,
-                lambda: regression.produce(server.plaintext, options.seconds, 1024, caching),
-                lambda: regression.produce(server.tls, options.seconds, 1024, caching),
+                lambda: regression.produce(plaintext, options.seconds, 1024, caching),
+                lambda: regression.produce(tls, options.seconds, 1024, caching),
             )
 
-        for name, caching in [("TLS produce", False), ("TLS produce without fsync", True)]:
-            plaintext, tls = measure(caching)
-            compare(name, plaintext, tls, "at least 0.8")
+        for codec in ("lz4", "none"):
+            for name, caching in [("TLS produce", False), ("TLS produce without fsync", True)]:
+                plaintext, tls = measure(caching, codec)
+                compare(f"{name}, compression {codec}", plaintext, tls, "at least 0.8")
         plaintext, tls = alternating(
             options.rounds,
             lambda: load_generator(options, server.plaintext),
             lambda: load_generator(options, server.tls),
         )
-        compare("TLS produce without fsync, needletail bench", plaintext, tls, "")
+        compare("TLS produce without fsync, needletail bench", plaintext, tls, "at least 0.8")
 
 
 def allow(admin: AdminClient, principal: str, topics: list[tuple[str, ResourcePatternType]]) -> None:
