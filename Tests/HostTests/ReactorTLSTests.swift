@@ -106,6 +106,28 @@ import Testing
         #expect(pending.allSatisfy { $0.isClosedByPeer() })
     }
 
+    @Test func `peers that have spoken but not authenticated do not keep others out`() throws {
+        let server = try TestServer(
+            loops: 1, limits: ConnectionLimits(totalMax: 2), authenticationTimeoutMs: 60_000,
+            greetingMs: 60_000)
+        let echo = TestClient.frame("e", 0)
+        func connect(authenticates: Bool) throws -> TestClient {
+            let client = try TestClient(port: server.port)
+            try client.send((authenticates ? TestClient.frame("a", 0) : []) + echo)
+            #expect(try client.receive(echo.count) == echo)
+            return client
+        }
+        let known = try connect(authenticates: true)
+        let stranger = try connect(authenticates: false)
+        let next = try connect(authenticates: true)
+        #expect(stranger.isClosedByPeer())
+        #expect(try TestClient(port: server.port).isClosedByPeer())
+        for client in [known, next] {
+            try client.send(echo)
+            #expect(try client.receive(echo.count) == echo)
+        }
+    }
+
     @Test func `only a connection that has not authenticated is closed at the deadline`() throws {
         let server = try TestServer(loops: 1, authenticationTimeoutMs: 1500)
         let authenticated = try TestClient(port: server.port)

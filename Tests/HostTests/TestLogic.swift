@@ -134,7 +134,8 @@ final class TestServer {
         loops: Int = 2, requestBytesMax: Int = 8 << 20, idleMs: Int64 = 600_000,
         limits: ConnectionLimits = ConnectionLimits(),
         requestMemoryBytes: Int = .max, lookMs: Int64 = 3000,
-        sendBuffer: Int32 = -1, disk: PosixDisk? = nil, file: FileID? = nil, tls: ListenerTLS? = nil, authenticationTimeoutMs: Int64? = nil
+        sendBuffer: Int32 = -1, disk: PosixDisk? = nil, file: FileID? = nil, tls: ListenerTLS? = nil, authenticationTimeoutMs: Int64? = nil,
+        greetingMs: Int64? = nil
     ) throws {
         var settings = ReactorSettings()
         settings.dataLoops = loops
@@ -145,8 +146,9 @@ final class TestServer {
         settings.tls["PLAINTEXT"] = tls
         settings.authenticationTimeoutMs = authenticationTimeoutMs ?? 60_000
         self.limits = limits
-        let listener = try OpenListener.open(
+        var listener = try OpenListener.open(
             Listener(name: "PLAINTEXT", host: "127.0.0.1", port: 0), backlog: 50)
+        listener.greetingMs = greetingMs
         port = listener.port
         var logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         logger.logLevel = .critical

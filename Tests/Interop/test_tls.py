@@ -170,6 +170,21 @@ def test_requests_are_answered_however_they_are_cut_into_records(server):
         assert all(connection.answer() == expected for _ in range(4000))
 
 
+def test_a_request_that_arrives_with_the_closing_alert_is_answered(server):
+    with server.connect() as connection:
+        expected = connection.ask(wire.API_VERSIONS, 0)
+        server.pause()
+        try:
+            connection.send(wire.frame(wire.API_VERSIONS, 0))
+            connection.socket.setblocking(False)
+            with pytest.raises(ssl.SSLWantReadError):
+                connection.socket.unwrap()
+        finally:
+            server.resume()
+        connection.socket.settimeout(10)
+        assert connection.answer() == expected
+
+
 def test_each_bad_client_certificate_is_refused_with_its_reason(server, tmp_path):
     failures = 'broker_tls_handshake_failures_total{listener="MUTUAL"}'
     before = server.metric(failures)

@@ -117,6 +117,20 @@ struct SessionTests {
         #expect(pair.server.read(atMost: 10).outcome == .closed)
     }
 
+    @Test(arguments: TLSSettings.Version.allCases)
+    func `a request that arrives with the closing alert can be answered`(version: TLSSettings.Version) throws
+    {
+        var client = ca.anonymous
+        client.versions = [version]
+        let pair = try SessionPair(client: client, server: broker)
+        try #require(pair.handshake())
+        #expect(pair.client.write([1, 2, 3]) == .done(3))
+        pair.client.shutdown()
+        #expect(pair.server.read(atMost: 10).bytes == [1, 2, 3])
+        #expect(pair.server.write([4]) == .done(1))
+        #expect(pair.server.hasBufferedInput && pair.server.read(atMost: 10).outcome == .closed)
+    }
+
     @Test func `a write to a closed socket raises no signal`() throws {
         let pair = try connected()
         shutdown(pair.descriptors[1], Int32(SHUT_RDWR))

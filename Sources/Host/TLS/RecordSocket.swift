@@ -14,8 +14,10 @@ final class RecordSocket {
     /// A full record with its header and tag.
     private static let recordBytes: Int = 17 << 10
 
-    /// The peer closed the connection, or the socket failed.
-    private(set) var isClosed: Bool = false
+    /// Nothing more will arrive. The peer may still be reading.
+    private(set) var isAtEnd: Bool = false
+    /// Nothing more can be sent.
+    private(set) var isBroken: Bool = false
     private let descriptor: Int32
     private var unread: [UInt8] = []
     private var unreadStart: Int = 0
@@ -79,7 +81,7 @@ final class RecordSocket {
                 descriptor, bytes.baseAddress, bytes.count, Int32(MSG_DONTWAIT | MSG_NOSIGNAL))
             if count >= 0 { return count }
             if errno == EINTR { continue }
-            if errno != EAGAIN, errno != ENOBUFS { isClosed = true }
+            if errno != EAGAIN, errno != ENOBUFS { isBroken = true }
             return 0
         }
     }
@@ -107,7 +109,7 @@ final class RecordSocket {
         while asked > 0 {
             let count = recv(descriptor, buffer, asked, Int32(MSG_DONTWAIT))
             if count < 0, errno == EINTR { continue }
-            if count == 0 || (count < 0 && errno != EAGAIN) { isClosed = true }
+            if count == 0 || (count < 0 && errno != EAGAIN) { isAtEnd = true }
             // A short read has emptied the socket.
             receiveAllowance = count == asked ? receiveAllowance - count : 0
             return max(0, count)
@@ -149,7 +151,7 @@ final class RecordSocket {
             let count = socket.read(into: target, count: Int(count))
             BIO_clear_flags(bio, BIO_FLAGS_READ | BIO_FLAGS_SHOULD_RETRY)
             if count > 0 { return Int32(count) }
-            // The end of the stream looks the same to OpenSSL; the session checks `isClosed`.
+            // The end of the stream looks the same to OpenSSL; the session checks `isAtEnd`.
             BIO_set_flags(bio, BIO_FLAGS_READ | BIO_FLAGS_SHOULD_RETRY)
             return -1
         }

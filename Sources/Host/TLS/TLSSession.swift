@@ -23,8 +23,10 @@ package final class TLSSession {
     private let handle: TLSHandle
     /// Plaintext that is encrypted, but not reported as written because the socket has not taken all of it.
     private var unreportedCount: Int = 0
-    /// `closed` or `failed`, once OpenSSL has said so.
+    /// `failed`, or `closed` after `shutdown`.
     private var ending: Outcome?
+    /// The peer has closed its side. It may still wait for the response to its last request.
+    private var hasInputEnded: Bool = false
 
     /// - Parameter peerHost: for a client, the host name or IP address that the server's certificate must have.
     ///   Nil skips that check.
@@ -48,7 +50,7 @@ package final class TLSSession {
 
     /// `read` may have a result even though the socket is not readable.
     package var hasBufferedInput: Bool {
-        socket.hasUnread || ending != nil || SSL_pending(handle.pointer) > 0
+        socket.hasUnread || ending != nil || hasInputEnded || SSL_pending(handle.pointer) > 0
     }
     /// A `write` has returned `wantsWrite` and is not complete yet.
     package var hasUnsentOutput: Bool { unreportedCount > 0 || socket.unsentCount > 0 }
@@ -57,19 +59,20 @@ package final class TLSSession {
     /// rejected its certificate.
     package func handshake() -> Outcome {
         if let ending { return ending }
-        guard socket.flush() else { return socket.isClosed ? .closed : .wantsWrite }
+        guard socket.flush() else { return socket.isBroken ? .closed : .wantsWrite }
         ERR_clear_error()
         socket.begin(plaintextBytes: 0)
         let result = SSL_do_handshake(handle.pointer)
         let outcome = result == 1 ? .done(0) : interpret(result)
         socket.end()
-        if ending == nil, !socket.flush() { return socket.isClosed ? .closed : .wantsWrite }
+        if ending == nil, !socket.flush() { return socket.isBroken ? .closed : .wantsWrite }
         return outcome
     }
 
     /// Fills `buffer` with as much as has arrived.
     package func read(into buffer: UnsafeMutableRawBufferPointer) -> Outcome {
         if let ending { return ending }
+        if hasInputEnded { return .closed }
         guard let start = buffer.baseAddress, !buffer.isEmpty else { return .done(0) }
         ERR_clear_error()
         socket.begin(plaintextBytes: buffer.count)
@@ -110,20 +113,20 @@ package final class TLSSession {
         socket.end()
         if let failure { return failure }
         unreportedCount = Int(count)
-        if socket.unsentCount > 0 { return socket.isClosed ? .closed : .wantsWrite }
+        if socket.unsentCount > 0 { return socket.isBroken ? .closed : .wantsWrite }
         return flush()
     }
 
     /// Continues a `write` that returned `wantsWrite`.
     package func flush() -> Outcome {
-        guard socket.flush() else { return socket.isClosed ? .closed : .wantsWrite }
+        guard socket.flush() else { return socket.isBroken ? .closed : .wantsWrite }
         defer { unreportedCount = 0 }
         return .done(unreportedCount)
     }
 
     /// Sends the closing alert if the socket takes it at once. The caller closes the socket.
     package func shutdown() {
-        guard ending == nil, !socket.isClosed, !hasUnsentOutput, SSL_is_init_finished(handle.pointer) == 1
+        guard ending == nil, !socket.isBroken, !hasUnsentOutput, SSL_is_init_finished(handle.pointer) == 1
         else {
             return
         }
@@ -141,12 +144,12 @@ package final class TLSSession {
 
     private func interpret(_ result: Int32) -> Outcome {
         switch SSL_get_error(handle.pointer, result) {
-        case SSL_ERROR_WANT_READ where !socket.isClosed: return .wantsRead
+        case SSL_ERROR_WANT_READ where !socket.isAtEnd: return .wantsRead
         case SSL_ERROR_SSL: return fail(handle.failure(ERR_peek_error()))
         default:
             // Kafka's frames carry their length, so an end without the closing alert cannot truncate one unnoticed.
             ERR_clear_error()
-            ending = .closed
+            hasInputEnded = true
             return .closed
         }
     }

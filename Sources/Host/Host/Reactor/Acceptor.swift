@@ -160,12 +160,12 @@ extension LoopThread {
         context.logger.warning("Closed the least recently used connections.", metadata: ["limit": "max.connections", "connections": "\(closed)"])
     }
 
-    /// Where a greeting is expected, one who is still silent goes for one who comes: strangers cannot keep others out.
+    /// Where a greeting is expected, one who is still silent or unauthenticated goes for one who comes: strangers cannot keep others out.
     private func admit(_ address: String, at listener: OpenListener) -> ConnectionLimits.Refusal? {
         let limits = limits(of: listener)
         guard let refusal = limits.admit(address) else { return nil }
-        let silent = connections.all.filter { $0.greetBy != nil && $0.limits === limits }
-        let oldest = { (some: [SocketConnection]) in some.min { $0.greetBy! < $1.greetBy! } }
+        let silent = connections.all.filter { $0.isEvictable && $0.limits === limits }
+        let oldest = { (some: [SocketConnection]) in some.min { $0.acceptedAt! < $1.acceptedAt! } }
         guard let victim = oldest(silent.filter { $0.broker.peer == address }) ?? oldest(silent) else {
             return refusal
         }

@@ -242,6 +242,7 @@ final class LoopThread<Logic: LoopLogic> {
             descriptor, broker, limits: limits(of: listener),
             memory: listener.isForReplicas ? nil : context.memory)
         if let milliseconds = listener.greetingMs {
+            connection.acceptedAt = now.instant
             connection.greetBy = now.instant.adding(milliseconds: milliseconds)
         }
         if let tls = settings.tls[listener.name] {

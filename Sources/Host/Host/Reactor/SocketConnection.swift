@@ -42,6 +42,8 @@ final class SocketConnection {
     var seenCount: Int?
     /// Closed at that point unless a whole frame has come.
     var greetBy: Instant?
+    /// When it was accepted, if its listener expects a greeting.
+    var acceptedAt: Instant?
 
     /// What epoll watches it for.
     var interest: UInt32 = NT_READABLE
@@ -73,6 +75,9 @@ final class SocketConnection {
         broker.hostIndex >= 0 && broker.wantsRead && !broker.hasRepliesOutstanding && broker.output.isEmpty
             && storage.count == 0 && takenBytes == 0 && !broker.awaitsAuthentication && handshake == nil && !hasUnsentRecords
     }
+
+    /// It has not greeted or not authenticated yet, so a new connection may take its place.
+    var isEvictable: Bool { acceptedAt != nil && (greetBy != nil || broker.awaitsAuthentication) }
 
     /// Output that has left `broker.output` is encrypted, and waits for the socket.
     var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? false }
