@@ -224,8 +224,10 @@ def test_a_user_of_confluent_kafka_logs_in_until_it_is_deleted(server):
     (found,) = result(admin.describe_user_scram_credentials(["dave"])).scram_credential_infos
     assert (found.mechanism, found.iterations) == (ScramMechanism.SCRAM_SHA_512, 5000)
     dave = confluent_admin(server, "dave", "SCRAM-SHA-512")
-    assert code(lambda: result(dave.describe_user_scram_credentials())) == "CLUSTER_AUTHORIZATION_FAILED"
-    result(admin.alter_user_scram_credentials([UserScramCredentialDeletion("dave", ScramMechanism.SCRAM_SHA_512)]))
+    # Not a describe: confluent-kafka 2.16 crashes on a top-level error in that response.
+    deletion = [UserScramCredentialDeletion("dave", ScramMechanism.SCRAM_SHA_512)]
+    assert code(lambda: result(dave.alter_user_scram_credentials(deletion))) == "CLUSTER_AUTHORIZATION_FAILED"
+    result(admin.alter_user_scram_credentials(deletion))
     assert code(lambda: result(admin.describe_user_scram_credentials(["dave"]))) == "RESOURCE_NOT_FOUND"
     assert logged(server, "audit=change", "delete SCRAM-SHA-512 credential of user dave")
 
@@ -465,6 +467,7 @@ def test_a_cluster_that_uses_scram_between_brokers_keeps_its_security_state(new_
     cluster.crash()
     done = needletail("cluster", "recover", third.write_properties(), "--yes")
     assert done.returncode == 0, done.stdout + done.stderr
+    assert "Repeat recent revocations" in done.stdout
     third.start(40)
     assert security_state(third) == expected
 

@@ -104,6 +104,8 @@ struct ClusterRecover: ParsableCommand {
             "  - Changes to topics, configurations and znodes after metadata offset \(plan.metadataEnd)"
                 + (plan.lastChange.milliseconds > 0
                     ? " (\(utcText(milliseconds: plan.lastChange.milliseconds)))." : "."),
+            "  - Changes to ACLs, quotas, users and delegation tokens after that offset. Deleted ACLs, users and "
+                + "tokens and old passwords can return. Repeat recent revocations before clients connect.",
         ]
         if !plan.inSync.isEmpty {
             lines.append(
