@@ -120,29 +120,31 @@ struct SASLSettingsTests {
         #expect(message.contains("auth=Bearer eyJhbGciOiJub25lIn0."))
     }
 
-    @Test(arguments: [
+    static let badListeners: [(String, String)] = [
         ("", "the default, GSSAPI, is not supported"),
         ("sasl.enabled.mechanisms=SCRAM-SHA-256,GSSAPI", "'GSSAPI' is not supported"),
         (usesPlain, "PLAIN needs users"),
         (
-            usesPlain + "listener.name.a.plain.sasl.jaas.config=com.example.Login required;",
+            "\(usesPlain)listener.name.a.plain.sasl.jaas.config=com.example.Login required;",
             "login module must be"
         ),
-        (usesPlain + "listener.name.a.plain.sasl.jaas.config=\(plain) user_a=\"hunter2;", "not closed"),
+        ("\(usesPlain)listener.name.a.plain.sasl.jaas.config=\(plain) user_a=\"hunter2;", "not closed"),
         (
-            usesScram + "listener.name.a.plain.sasl.server.callback.handler.class=com.example.Handler",
+            "\(usesScram)listener.name.a.plain.sasl.server.callback.handler.class=com.example.Handler",
             "cannot run here"
         ),
-        (usesScram + "listener.name.c.sasl.enabled.mechanisms=PLAIN", "name of a listener"),
-        (usesScram + "listener.name.a.scram.sasl.jaas.config=hunter2", "name of a mechanism"),
+        ("\(usesScram)listener.name.c.sasl.enabled.mechanisms=PLAIN", "name of a listener"),
+        ("\(usesScram)listener.name.a.scram.sasl.jaas.config=hunter2", "name of a mechanism"),
         (usesOAuth, "needs the URL"),
-        (usesOAuth + "sasl.jaas.config=\(oauth);\nsasl.oauthbearer.expected.issuer=x", "needs the URL"),
-        (usesOAuth + "sasl.oauthbearer.jwks.endpoint.url=ftp://host/keys", "expected a URL"),
+        ("\(usesOAuth)sasl.jaas.config=\(oauth);\nsasl.oauthbearer.expected.issuer=x", "needs the URL"),
+        ("\(usesOAuth)sasl.oauthbearer.jwks.endpoint.url=ftp://host/keys", "expected a URL"),
         (
-            usesOAuth + "sasl.oauthbearer.jwks.endpoint.url=https://u:hunter2@host/",
+            "\(usesOAuth)sasl.oauthbearer.jwks.endpoint.url=https://u:hunter2@host/",
             "must not contain credentials"
         ),
-    ])
+    ]
+
+    @Test(arguments: badListeners)
     func `a listener setting that cannot be applied is a problem`(text: String, problem: String) {
         let problems = read(text).problems
         #expect(
@@ -150,17 +152,19 @@ struct SASLSettingsTests {
             "\(problems)")
     }
 
-    @Test(arguments: [
+    static let badLogins: [(String, String)] = [
         (usesScram, "the default, GSSAPI, is not supported"),
-        (usesScram + "sasl.mechanism.inter.broker.protocol=PLAIN", "not in sasl.enabled.mechanisms"),
+        ("\(usesScram)sasl.mechanism.inter.broker.protocol=PLAIN", "not in sasl.enabled.mechanisms"),
         (
-            usesScram + "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256",
+            "\(usesScram)sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256",
             "ScramLoginModule required username"
         ),
         (oauthLogin, "needs this URL"),
-        (oauthLogin + "sasl.oauthbearer.token.endpoint.url=https://host/token", "clientId and clientSecret"),
-        (oauthLogin + "sasl.oauthbearer.assertion.file=/assertion", "assertions are not supported"),
-    ])
+        ("\(oauthLogin)sasl.oauthbearer.token.endpoint.url=https://host/token", "clientId and clientSecret"),
+        ("\(oauthLogin)sasl.oauthbearer.assertion.file=/assertion", "assertions are not supported"),
+    ]
+
+    @Test(arguments: badLogins)
     func `a login setting that cannot be applied is a problem`(text: String, problem: String) {
         let problems = read(text, logsIn: true).problems
         #expect(problems.first?.contains(problem) == true, "\(problems)")
@@ -174,7 +178,7 @@ struct SASLSettingsTests {
         #expect(settings.refreshDelayMs(lifetimeMs: -5, random: 0) == 1000)
     }
 
-    @Test(arguments: [
+    static let badZooKeepers: [(String, String)] = [
         ("zookeeper.sessionRequireClientSASLAuth=true", "no client could authenticate"),
         ("zookeeper.enforce.auth.enabled=true", "set both"),
         ("zookeeper.enforce.auth.schemes=digest", "set both"),
@@ -184,7 +188,9 @@ struct SASLSettingsTests {
             "zookeeper.sasl.jaas.config=org.apache.zookeeper.server.auth.DigestLoginModule required;",
             "no users"
         ),
-    ])
+    ]
+
+    @Test(arguments: badZooKeepers)
     func `a ZooKeeper setting that cannot be applied is a problem`(text: String, problem: String) {
         var reader = SettingsReader(
             Properties(parsing: "zookeeper.listeners=127.0.0.1:2181\n" + text, source: "f"))

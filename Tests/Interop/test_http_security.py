@@ -154,7 +154,7 @@ def test_probes_stay_open_and_tell_strangers_nothing(port):
     assert port.request("/ready").status == 200
     for authorization in (None, basic("guest"), basic("viewer", "guess")):
         assert json.loads(port.request("/health", authorization).text) == {"status": "ok", "node_id": 1}
-    assert "log_dirs" in json.loads(port.request("/health", basic("viewer")).text)
+    eventually(lambda: "log_dirs" in port.request("/health", basic("viewer")).text, what="the end of the throttling")
 
 
 @pytest.mark.parametrize(
