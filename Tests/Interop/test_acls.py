@@ -275,7 +275,9 @@ def test_kafka_python_and_kcat_report_denials(scene):
             producer.send(denied, b"x", partition=1).get(20)
     finally:
         producer.close(5)
-    options = [f"-X{name}={value}" for name, value in scene.config("bob").items() if name != "logger"]
+    options = [
+        f"-X{name}={value}" for name, value in scene.config("bob").items() if name.startswith(("sasl.", "security."))
+    ]
     done = subprocess.run(
         ["kcat", *options, "-b", scene.bootstrap, "-C", "-e", "-t", allowed],
         check=False,

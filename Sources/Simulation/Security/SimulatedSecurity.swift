@@ -32,6 +32,7 @@ extension BrokerConfig {
         let own = SimulatedUser.broker
         settings.login = SASLLogin(.plain, user: own.rawValue, password: own.password)
         security.listeners = [listener: settings, controllerListener: settings]
+        interBrokerListener = listener
         security.controllerListener = controllerListener
         authorizer = StandardAuthorizer(
             superUsers: [Principal(own.principal), Principal(SimulatedUser.admin.principal)],

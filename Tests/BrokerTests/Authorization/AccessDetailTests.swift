@@ -24,6 +24,7 @@ struct AccessDetailTests {
         -> DeleteTopicsResponse.DeletableTopicResult
     {
         var request = DeleteTopicsRequest()
+        request.timeoutMs = 10_000
         request.topics = [filled(.init()) { ($0.name, $0.topicId) = (name, id) }]
         return try #require(try broker.ask(request, as: user).responses.first)
     }
