@@ -71,21 +71,25 @@ extension AlterPartitionReassignmentsHandler: AuditedHandler {
     ) -> [AdminChange] {
         var errors: [ExactText: [Int32: Int16]] = [:]
         for topic in response.responses {
-            for result in topic.partitions {
-                errors[topic.name, default: [:]][result.partitionIndex] = result.errorCode
+            errors[topic.name] = Dictionary(topic.partitions.map { ($0.partitionIndex, $0.errorCode) }) {
+                first, _ in first
             }
         }
         return request.topics.flatMap { topic in
             let codes = errors[topic.name] ?? [:]
-            let name = String(topic.name.unicodeScalars.prefix(TopicName.lengthMax))
-            return topic.partitions.map { asked in
-                let partition = "\(name)-\(asked.partitionIndex)"
-                return AdminChange(
-                    Access(.alter, .cluster),
-                    asked.replicas.map { "reassign \(partition) to \($0)" }
-                        ?? "cancel reassignment of \(partition)",
+            return topic.partitions.map { [name = topic.name] asked in
+                AdminChange(
+                    Access(.alter, .cluster), describe(asked, of: name),
                     error: codes[asked.partitionIndex] ?? response.errorCode)
             }
         }
+    }
+
+    private static func describe(
+        _ asked: AlterPartitionReassignmentsRequest.ReassignablePartition, of topic: String
+    ) -> String {
+        let partition = "\(topic)-\(asked.partitionIndex)"
+        return asked.replicas.map { "reassign \(partition) to \($0)" }
+            ?? "cancel reassignment of \(partition)"
     }
 }

@@ -86,11 +86,13 @@ extension AlterReplicaLogDirsHandler: AuditedHandler {
         ) { first, _ in first }
         var changes: [AdminChange] = []
         for directory in request.dirs {
-            let path = String(directory.path.unicodeScalars.prefix(TopicName.lengthMax))
+            let path = directory.path
             for topic in directory.topics {
-                let name = String(topic.name.unicodeScalars.prefix(TopicName.lengthMax))
+                let name = topic.name
+                var codes = errors.removeValue(forKey: name.exact) ?? []
+                defer { errors[name] = codes }
                 for index in Set(topic.partitions).sorted() {
-                    guard let error = errors[topic.name]?.popFirst() else { continue }
+                    guard let error = codes.popFirst() else { continue }
                     changes.append(
                         AdminChange(
                             Access(.alter, .cluster), "move \(name)-\(index) to \(path)", error: error))

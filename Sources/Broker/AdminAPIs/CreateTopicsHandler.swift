@@ -132,20 +132,23 @@ extension CreateTopicsHandler: AuditedHandler {
     ) -> [AdminChange] {
         if request.validateOnly { return [] }
         let asked = Dictionary(request.topics.map { ($0.name.exact, $0) }) { first, _ in first }
-        return response.topics.map { result in
-            var parts = ["create topic"]
-            if let topic = asked[result.name] {
-                let partitions =
-                    topic.assignments.isEmpty ? Int(topic.numPartitions) : topic.assignments.count
-                let replicas = topic.assignments.first?.brokerIds.count ?? Int(topic.replicationFactor)
-                if partitions != -1 { parts.append("partitions=\(partitions)") }
-                if replicas != -1 { parts.append("replication.factor=\(replicas)") }
-                parts += topic.configs.map {
-                    ConfigChanges.assignment($0.name, $0.value, in: ConfigCatalogue.topic)
-                }
-            }
-            return AdminChange(
-                Access(.create, topic: result.name), parts.joined(separator: " "), error: result.errorCode)
+        return response.topics.uniqued(by: \.name).map { result in
+            AdminChange(
+                Access(.create, topic: result.name), describe(asked[result.name]), error: result.errorCode)
         }
+    }
+
+    private static func describe(_ topic: CreateTopicsRequest.CreatableTopic?) -> String {
+        var parts = ["create topic"]
+        if let topic {
+            let partitions = topic.assignments.isEmpty ? Int(topic.numPartitions) : topic.assignments.count
+            let replicas = topic.assignments.first?.brokerIds.count ?? Int(topic.replicationFactor)
+            if partitions != -1 { parts.append("partitions=\(partitions)") }
+            if replicas != -1 { parts.append("replication.factor=\(replicas)") }
+            parts += topic.configs.map {
+                ConfigChanges.assignment($0.name, $0.value, in: ConfigCatalogue.topic)
+            }
+        }
+        return parts.joined(separator: " ")
     }
 }

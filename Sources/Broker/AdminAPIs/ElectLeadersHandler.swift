@@ -95,7 +95,7 @@ extension ElectLeadersHandler: AuditedHandler {
             return [AdminChange(Access(.alter, .cluster), "elect \(kind) leaders", error: response.errorCode)]
         }
         return response.replicaElectionResults.flatMap { topic in
-            let name = String(topic.topic.unicodeScalars.prefix(TopicName.lengthMax))
+            let name = topic.topic
             return topic.partitionResult.filter { $0.errorCode != ErrorCode.electionNotNeeded.rawValue }.map {
                 AdminChange(
                     Access(.alter, .cluster), "elect \(kind) leader of \(name)-\($0.partitionId)",

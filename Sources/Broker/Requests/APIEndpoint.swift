@@ -23,6 +23,7 @@ struct EndpointServices {
     let loop: LoopEnvironment
     let responder: Responder
     let peers: PeerConnections
+    let auditLimit: FailedChangeLimit = FailedChangeLimit()
 }
 
 final class InPlaceEndpoint<Handler: InPlaceHandler>: APIEndpoint {
@@ -124,7 +125,7 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
             return Handler.reply(to: request, context, by: services.responder).fail(error)
         }
         if let handler, loop == home, context.origin.kind != .local {
-            return handler.execute(request, context, by: services.responder)
+            return handler.execute(request, context, by: services.responder, auditLimit: services.auditLimit)
         }
         let routed = RoutedRequest(context: context, body: body())
         switch loop {

@@ -24,7 +24,9 @@ package protocol APIHandler: AnyObject, SendableMetatype {
     func handle(_ request: Request, _ reply: Reply<Response>)
 
     /// Receives the response of a request that this loop executes. `AuditedHandler` implements it.
-    static func auditor(of request: Request, _ context: RequestContext, in turn: LoopTurn) -> (
+    static func auditor(
+        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit
+    ) -> (
         (EncodedResponse) -> Void
     )?
 }

@@ -52,9 +52,11 @@ package final class UntypedReply {
 
 extension APIHandler {
     /// Runs a request that has reached its destination.
-    func execute(_ request: Request, _ context: RequestContext, by responder: Responder) {
+    func execute(
+        _ request: Request, _ context: RequestContext, by responder: Responder, auditLimit: FailedChangeLimit
+    ) {
         let reply = Self.reply(to: request, context, by: responder)
-        reply.untyped.auditor = Self.auditor(of: request, context, in: responder.turn)
+        reply.untyped.auditor = Self.auditor(of: request, context, in: responder.turn, limit: auditLimit)
         handle(request, reply)
     }
 

@@ -3,6 +3,7 @@ import Metadata
 import Testing
 import Vocabulary
 
+@testable import AdminAPIs
 @testable import Loops
 @testable import Partitions
 
@@ -75,12 +76,43 @@ struct AuditTests {
         #expect(!broker.harness.lines.contains { $0.fields.contains { $0.value.contains("hunter2") } })
     }
 
-    @Test func `a request with many failed changes is summarized`() throws {
+    @Test func `failed changes are limited for each sender, and counted after the interval`() throws {
         let broker = try SecuredBroker()
         let before = broker.audit(.change).count
-        _ = try broker.ask(
-            filled(DeleteTopicsRequest()) { $0.topicNames = (0..<150).map { "t\($0)" } }, version: 5)
-        let lines = broker.audit(.change).dropFirst(before)
-        #expect(lines.count == 101 && lines.last?["count"] == "50")
+        var request = DeleteTopicsRequest()
+        for number in 1...50 as ClosedRange<UInt64> {
+            var topic = DeleteTopicsRequest.DeleteTopicState()
+            topic.topicId = TopicID(high: 9, low: number)
+            request.topics.append(topic)
+        }
+        for _ in 0..<3 { _ = try broker.ask(request, as: "flood") }
+        #expect(broker.audit(.change).count == before + FailedChangeLimit.perSenderMax)
+        _ = try broker.ask(request, as: "other")
+        #expect(broker.audit(.change).last?["principal"] == "User:other")
+        broker.harness.advance(milliseconds: DenialLog.intervalMs)
+        try broker.allow("u", .topic(.read))
+        let summary = try #require(broker.audit(.change).first { $0["count"] != nil })
+        #expect(summary["principal"] == "User:flood" && summary["count"] == "50")
+    }
+
+    @Test func `many senders of failed changes share one limit`() {
+        let limit = FailedChangeLimit()
+        var admitted = 0
+        for index in 0..<1000 {
+            let origin = RequestOrigin(
+                kind: .client, principal: Principal("User:\(index)"), listener: "L", address: "::1",
+                connection: nil)
+            if limit.admit(AuditedSender(origin), at: start) { admitted += 1 }
+        }
+        #expect(admitted == FailedChangeLimit.sendersMax + FailedChangeLimit.perSenderMax)
+        let lines = limit.takeSummaries(at: start.adding(milliseconds: DenialLog.intervalMs))
+        #expect(lines.count == 1 && lines[0]["count"] == String(1000 - admitted))
+    }
+
+    @Test func `a topic that a failed request repeats is described once`() {
+        var request = BrokerHarness.creation(of: "c", 1, ["retention.ms": "5000"])
+        request.topics = Array(repeating: request.topics[0], count: 1000)
+        let response = CreateTopicsHandler.errorResponse(to: request, .policyViolation, version: 7)
+        #expect(CreateTopicsHandler.changes(request, response, version: 7).count == 1)
     }
 }

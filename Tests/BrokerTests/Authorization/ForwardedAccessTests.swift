@@ -61,6 +61,8 @@ struct ForwardedAccessTests {
         #expect(errors == [.topicAuthorizationFailed] && cluster.logEnd(orders, 1) == 1)
         let line = try #require(cluster.harnesses[revoking].lines.last)
         #expect([line["principal"], line["peer"]] == ["User:u", "192.0.2.7"])
+        let forwarder: String? = revoking == 0 ? nil : "User:ANONYMOUS"
+        #expect(line["forwarded.by"] == forwarder)
     }
 
     @Test func `the records of a forwarded fetch are dropped after a revocation`() throws {

@@ -1,16 +1,9 @@
-import Messages
 import Metadata
 import Synchronization
 package import Vocabulary
 
 /// A denied access. The audit log combines equal ones.
 package struct Denial: Hashable, Sendable {
-    fileprivate struct Sender: Hashable, Sendable {
-        let principal: Principal
-        let address: String
-        let listener: String
-    }
-
     fileprivate struct Target: Hashable, Sendable {
         let apiKey: Int16
         let operation: Access.Operation
@@ -19,11 +12,11 @@ package struct Denial: Hashable, Sendable {
     }
 
     /// Nil in an entry that counts the denials of many senders, or of many resources.
-    fileprivate var sender: Sender?
+    fileprivate var sender: AuditedSender?
     fileprivate var target: Target?
 
     package init(of access: Access, to origin: RequestOrigin, apiKey: Int16) {
-        sender = Sender(principal: origin.principal, address: origin.address, listener: origin.listener)
+        sender = AuditedSender(origin)
         target = Target(
             apiKey: apiKey, operation: access.operation, type: access.resource.type,
             name: AuditEvent.shortened(access.resource.name.text).exact)
@@ -37,7 +30,7 @@ package struct Denial: Hashable, Sendable {
         }
         return AuditEvent.denial.line(
             target == nil ? "Denied more accesses than the audit log lists." : "Denied an access.",
-            principal: sender?.principal, address: sender?.address ?? "", listener: sender?.listener ?? "",
+            from: sender,
             fields + [("count", "\(count)")])
     }
 }
@@ -53,7 +46,7 @@ package final class DenialLog: Sendable {
         /// In order of their first occurrence, each with the number of occurrences that are not logged yet.
         var entries: [(denial: Denial, unlogged: Int)] = []
         var positions: [Denial: Int] = [:]
-        var entriesBySender: [Denial.Sender?: Int] = [:]
+        var entriesBySender: [AuditedSender?: Int] = [:]
     }
 
     static let intervalMs: Int64 = 60_000
@@ -108,25 +101,5 @@ package final class DenialLog: Sendable {
             return interval.entries
         }
         return entries.filter { $0.unlogged > 0 }.map { $0.denial.line(count: $0.unlogged) }
-    }
-}
-
-extension AuditEvent {
-    private static let nameBytesMax: Int = 512
-
-    /// The fields that denials and changes share.
-    static func fields(apiKey: Int16, _ operation: Access.Operation, _ type: ACLResourceType, name: String)
-        -> [(key: String, value: String)]
-    {
-        [
-            ("api", ApiKey(rawValue: apiKey)?.name ?? "\(apiKey)"), ("operation", operation.acl.name),
-            ("resource.type", type.name), ("resource", name),
-        ]
-    }
-
-    /// A client chooses the text, and it can take megabytes.
-    static func shortened(_ text: String, bytesMax: Int = nameBytesMax) -> String {
-        if text.utf8.count <= bytesMax { return text }
-        return String(decoding: text.utf8.prefix(bytesMax), as: UTF8.self) + "..."
     }
 }

@@ -14,7 +14,9 @@ package protocol AuditedHandler: APIHandler {
 extension AuditedHandler {
     package static func isAudited(_ origin: RequestOrigin) -> Bool { origin.kind != .local }
 
-    package static func auditor(of request: Request, _ context: RequestContext, in turn: LoopTurn) -> (
+    package static func auditor(
+        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit
+    ) -> (
         (EncodedResponse) -> Void
     )? {
         guard isAudited(context.origin) else { return nil }
@@ -23,13 +25,16 @@ extension AuditedHandler {
             let response: Request.Response =
                 encoded.decoded(apiKey: apiKey, version: version)
                 ?? errorResponse(to: request, .unknownServerError, version: version)
-            AdminChange.audit(changes(request, response, version: version), of: context, in: turn)
+            AdminChange.audit(
+                changes(request, response, version: version), of: context, in: turn, limit: limit)
         }
     }
 }
 
 extension APIHandler {
-    package static func auditor(of request: Request, _ context: RequestContext, in turn: LoopTurn) -> (
+    package static func auditor(
+        of request: Request, _ context: RequestContext, in turn: LoopTurn, limit: FailedChangeLimit
+    ) -> (
         (EncodedResponse) -> Void
     )? { nil }
 }

@@ -204,7 +204,7 @@ extension WriteTxnMarkersHandler: AuditedHandler {
         zip(request.markers, response.markers).flatMap { marker, results in
             let verb = marker.transactionResult ? "commit" : "abort"
             return results.topics.flatMap { topic in
-                let name = String(topic.name.unicodeScalars.prefix(TopicName.lengthMax))
+                let name = topic.name
                 return topic.partitions.map {
                     AdminChange(
                         Access(.alter, .cluster),
