@@ -104,6 +104,10 @@ def kafka_python(server):
     client.close()
 
 
+def audited(server, *parts):
+    return eventually(lambda: logged(server, "audit=change", *parts), what=f"an audit line with {parts}")
+
+
 def allow(admin, user, operation, resource_type, name):
     acl = {"resourceType": resource_type, "resourceName": name, "principal": f"User:{user}", "host": "*"}
     response = admin.ask("CreateAcls", 3, creations=[acl | {"operation": operation, "permissionType": 3}])
@@ -147,7 +151,7 @@ def test_confluent_kafka_creates_finds_and_deletes_acls(server):
     assert set(result(admin.delete_acls([covering]))) == set(acls[:3])
     assert result(admin.describe_acls(matching(None, ResourcePatternType.ANY))) == [acls[3]]
     for verb in ("create", "delete"):
-        assert logged(server, "audit=change", "principal=User:admin", f"{verb} ACL ALLOW User:one", "PREFIXED:ord")
+        assert audited(server, "principal=User:admin", f"{verb} ACL ALLOW User:one", "PREFIXED:ord")
 
 
 def test_kafka_python_creates_finds_and_deletes_acls(kafka_python):
@@ -203,7 +207,7 @@ def test_quota_filters_match_as_in_kafka(server):
         assert find("client-id", specified) == [2, 3]
         assert find("user", exact) == find("user", default, "q") == find("user", 3) == INVALID_REQUEST
         assert find("planet", specified) == UNSUPPORTED_VERSION
-    assert logged(server, "audit=change", "user=q,client-id=c", "set producer_byte_rate")
+    assert audited(server, "user=q,client-id=c", "set producer_byte_rate")
 
 
 def test_the_longest_names_get_an_error_that_fits_the_response(server):
@@ -229,7 +233,7 @@ def test_a_user_of_confluent_kafka_logs_in_until_it_is_deleted(server):
     assert code(lambda: result(dave.alter_user_scram_credentials(deletion))) == "CLUSTER_AUTHORIZATION_FAILED"
     result(admin.alter_user_scram_credentials(deletion))
     assert code(lambda: result(admin.describe_user_scram_credentials(["dave"]))) == "RESOURCE_NOT_FOUND"
-    assert logged(server, "audit=change", "delete SCRAM-SHA-512 credential of user dave")
+    assert audited(server, "delete SCRAM-SHA-512 credential of user dave")
 
 
 def test_a_user_of_kafka_python_logs_in_until_it_is_deleted(server, kafka_python):
@@ -278,7 +282,7 @@ def test_a_token_logs_in_until_a_renewer_expires_it(server):
         assert alice.ask("RenewDelegationToken", 2, hmac=key)["errorCode"] == TOKEN_NOT_FOUND
     assert not can_log_in(server.address, **token_login(token))
     for user, verb in [("alice", "create"), ("bob", "renew"), ("bob", "expire")]:
-        assert logged(server, "audit=change", f"User:{user}", f"{verb} delegation token", token["tokenId"])
+        assert audited(server, f"User:{user}", f"{verb} delegation token", token["tokenId"])
 
 
 def test_tokens_of_other_users_need_an_acl(server):
@@ -459,7 +463,8 @@ def test_a_cluster_that_uses_scram_between_brokers_keeps_its_security_state(new_
     first.wipe()
     cluster.format_as_initial_voter(first, *users)
     first.start(40)
-    assert security_state(first) == expected and logged(first, "Ignored users", "alice")
+    assert security_state(first) == expected
+    eventually(lambda: logged(first, "Ignored users", "alice"), what="the warning")
     assert not can_log_in(first.address, "broker", password("broker"))
 
     metadata = third.log_dirs[0] / "__cluster_metadata-0"

@@ -13,6 +13,7 @@ final class TokenService {
 
     let loop: ControlEnvironment
     private let changes: SecurityChanges
+    private let failures: FailedChangeLimit = FailedChangeLimit()
     /// Clients name a token by its HMAC, which is not stored.
     private var idsByHMAC: [[UInt8]: String] = [:]
     private var indexedGeneration: Int = 0
@@ -65,11 +66,11 @@ final class TokenService {
         _ command: @escaping (String, String) -> SecurityCommand,
         completion: @escaping (ErrorCode, _ expiresAtMs: Int64) -> Void
     ) {
-        let finish: (String?, ErrorCode, Int64) -> Void = { [loop] id, error, expiresAtMs in
+        let finish: (String?, ErrorCode, Int64) -> Void = { [loop, failures] id, error, expiresAtMs in
             let change = AdminChange(
                 Access(.alter, .delegationToken((id ?? "").exact)),
                 "\(verb) delegation token expiry.ms=\(expiresAtMs)", error: error.rawValue)
-            AdminChange.audit([change], of: context, in: loop.turn)
+            AdminChange.audit([change], of: context, in: loop.turn, limit: failures)
             completion(error, expiresAtMs)
         }
         if let error = refusal(for: context.origin) { return finish(nil, error, Self.noTime) }
