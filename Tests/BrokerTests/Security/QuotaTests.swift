@@ -17,7 +17,9 @@ struct QuotaTests {
 
     private func set(_ key: QuotaKey, _ value: Double?, in harness: LoopHarness) {
         harness.broker.topology.update {
-            $0.image.replay(.clientQuotaSet(QuotaEntity(clientID: .named("test")), key, value: value), at: 0)
+            $0.image.replay(
+                .clientQuotaSet(QuotaEntity(clientID: .named("test")), key, value: value),
+                at: $0.image.lastOffset + 1)
         }
     }
 
