@@ -33,10 +33,10 @@ struct QuorumSettingsTests {
         #expect(settings.withoutEffect == [])
     }
 
-    @Test func `who wants access lists is not served without them`() {
-        let found = problems("listeners=PLAINTEXT://127.0.0.1:9092\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    @Test func `an authorizer that cannot be loaded stops the start`() {
+        let found = problems("listeners=PLAINTEXT://127.0.0.1:9092\nauthorizer.class.name=com.example.Authorizer")
         #expect(found.count == 1)
-        #expect(found.first?.contains("every client would have full access") ?? false)
+        #expect(found.first?.contains("Java classes cannot be loaded") ?? false)
     }
 
     @Test func `one of three voters knows its own listener and the others' places`() throws {

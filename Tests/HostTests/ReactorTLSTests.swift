@@ -59,6 +59,7 @@ import Testing
             #expect(try client.receive(count) == Array(content[position..<position + count]))
         }
         try client.send(TestClient.frame("f", 2_999_000, 5000))
+        _ = try? client.receive(4)
         #expect(client.isClosedByPeer())
         withExtendedLifetime(directory) {}
     }
