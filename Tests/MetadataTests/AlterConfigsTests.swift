@@ -177,8 +177,20 @@ struct AlterConfigsTests {
             let name = isOfListeners ? "listener.name.a.\(fact.name)" : fact.name
             let value = fact.defaultValue ?? (["int", "long"].contains(fact.type) ? "1" : "a")
             let refusal = try cluster.set(.broker(1), name, value)
-            #expect((refusal == nil) == (fact.updateMode != "read-only"), "\(name): \(refusal?.message ?? "")")
+            // Storing a security setting that only a restart applies would mislead.
+            let needsRestart = fact.name.hasPrefix("sasl.") || fact.name == "principal.builder.class"
+            #expect((refusal == nil) == (fact.updateMode != "read-only" && !needsRestart), "\(name): \(refusal?.message ?? "")")
         }
+    }
+
+    @Test func `a listener's SASL setting cannot be set, but one from an earlier release can be deleted`() throws {
+        var cluster = try cluster()
+        let name = "listener.name.a.plain.sasl.jaas.config"
+        #expect(try cluster.set(.broker(1), name, "x")?.code == .invalidRequest)
+        cluster.append([.configSet(.broker(1), name: name, value: "x")])
+        let deletion = ConfigAlteration(resource: .broker(1), changes: [(name, .delete, nil)])
+        try cluster.run(.incrementalAlterConfigs([deletion], validateOnly: false))
+        #expect(cluster.log.last == [.configRemoved(.broker(1), name: name)])
     }
 
     @Test func `all brokers have the same min.insync.replicas`() throws {

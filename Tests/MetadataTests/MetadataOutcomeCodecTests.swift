@@ -31,7 +31,7 @@ struct MetadataOutcomeCodecTests {
     }
 
     @Test func `what a later version answers is refused by name`() {
-        #expect(throws: FieldError.unknownType(12, at: 0)) { try MetadataOutcome(decoding: [12, 0]) }
+        #expect(throws: FieldError.unknownType(99, at: 0)) { try MetadataOutcome(decoding: [99, 0]) }
         #expect(throws: FieldError.unknownVersion(1, at: 1)) {
             try MetadataOutcome(decoding: [1, 1])
         }

@@ -36,6 +36,21 @@ struct SecurityControllerTests {
         #expect(cluster.codes(command) == expected && cluster.log.count == 2)
     }
 
+    @Test func `a network range, or a denial that can never match, is refused`() throws {
+        var cluster = try Cluster.secured()
+        let refused: [ACLBinding] = [
+            .sample(.allow, host: "10.0.0.0/8"), .sample(.deny, host: "fe80::%1/64"),
+            .sample(.deny, host: "client"),
+            .sample(.deny, host: "10.0.0.*"), .sample(.deny, host: ""),
+        ]
+        #expect(cluster.codes(.createACLs(refused)) == refused.map { _ in ErrorCode.invalidRequest })
+        let accepted: [ACLBinding] = [
+            .sample(.deny), .sample(.deny, host: "::1"), .sample(.allow, host: "client"),
+        ]
+        try cluster.secure(.createACLs(refused + accepted))
+        #expect(cluster.image.acls.all == accepted.sorted())
+    }
+
     @Test(arguments: [
         (ACLFilter.Pattern.any, "ab", [2, 3]), (.literal, "ab", [2]), (.prefixed, "ab", [3]),
         (.match, "ab", [0, 1, 2, 3]), (.match, "abc", [0, 1, 3]), (.literal, "*", [0]), (.any, "b", []),

@@ -66,6 +66,14 @@ struct SecurityController {
                 "Could not parse principal from `\(acl.principal)`. Use the form type:name, such as User:alice."
             )
         }
+        // Kafka stores these too, but they never match, and a denial that never matches leaves a resource open.
+        let canMatch = acl.host.exact == ACLBinding.anyHost.exact || isIPAddress(acl.host)
+        if acl.host.utf8.contains(UInt8(ascii: "/")) || (acl.permission == .deny && !canMatch) {
+            throw MetadataError(
+                .invalidRequest,
+                "The host '\(acl.host)' would never match. Use * or one IP address; "
+                    + "host names and network ranges are not supported.")
+        }
         if image.acls.contains(acl) { return [] }
         if image.acls.count >= SecurityLimits.acls {
             throw SecurityLimits.exceeded(SecurityLimits.acls, "ACLs")
