@@ -18,7 +18,7 @@ import dialogue  # noqa: E402
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper does not speak Kafka's protocol")
 # Here error messages have Kafka's words, too.
-WORDED = {"cluster", "configs", "limits", "security", "topics"}
+WORDED = {"cluster", "configs", "limits", "topics"}
 # Of several brokers; the others are for one.
 CLUSTERED = "replication"
 
