@@ -275,6 +275,19 @@ import Vocabulary
         #expect(limits.admit("10.0.0.3") == nil)
     }
 
+    @Test func `a throttled connection is not idle, and closes with its peer unless a request is unread`() throws {
+        let server = try TestServer(loops: 1, idleMs: 1000)
+        let clients = try (0..<2).map { _ in try TestClient(port: server.port) }
+        for client in clients { try client.send(TestClient.frame("t", 0)) }
+        eventually { server.seen.frames.load(ordering: .relaxed) == 2 ? () : nil }
+        #expect(try TestClient(port: server.port).isClosedByPeer())
+        #expect(server.limits.count == 2)
+        try clients[0].send(TestClient.frame("d", 0))
+        for client in clients { shutdown(client.descriptor, Int32(SHUT_WR)) }
+        #expect(clients[1].isClosedByPeer())
+        #expect(server.limits.count == 1)
+    }
+
     @Test func `an idle connection is closed, a busy one is not`() throws {
         let server = try TestServer(idleMs: 300)
         let idle = try TestClient(port: server.port)

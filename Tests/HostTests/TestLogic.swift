@@ -14,7 +14,8 @@ import Vocabulary
 /// A logic small enough to see through. A frame's first byte says what is wanted: `e` echoes the frame, `d`
 /// is not answered, `q` closes behind the answers before it, `n` answers a number of bytes, `f` a region of
 /// the test's file (position and count follow), `h` holds the loop for so many milliseconds, `m` echoes the frame
-/// and moves the connection to the loop with that index, `s` answers the subject of its certificate, `a` authenticates it.
+/// and moves the connection to the loop with that index, `s` answers the subject of its certificate, `a` authenticates it,
+/// `t` throttles it for an hour.
 final class TestLogic: LoopLogic {
     /// What tests look at, from outside.
     final class Seen: Sendable {
@@ -84,6 +85,7 @@ final class TestLogic: LoopLogic {
             connection.output.append(frame)
             connection.targetLoop = LoopID(number(0))
         case UInt8(ascii: "a"): connection.awaitsAuthentication = false
+        case UInt8(ascii: "t"): connection.throttledUntil = SystemClock.instant().adding(milliseconds: 3_600_000)
         case UInt8(ascii: "s"):
             if case .tls(let subject?) = connection.transport { Array(subject.utf8).withUnsafeBytes { connection.output.append($0) } }
         case UInt8(ascii: "q"): connection.close()

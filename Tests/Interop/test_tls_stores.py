@@ -51,11 +51,15 @@ def test_every_store_format_is_read(make_broker, ca, tmp_path):
     def continued(pem):
         return pem.strip().replace("\n", " \\\n  ")
 
-    names = ("pkcs12", "legacy", "inline", "traditional", "windows")
+    names = ("des", "pkcs12", "legacy", "inline", "traditional", "windows")
     identities = {name: ca.issue(name, **({"key": RSA_KEY} if name == "traditional" else {})) for name in names}
-    pkcs12, legacy, inline, traditional, windows = identities.values()
+    renewed, pkcs12, legacy, inline, traditional, windows = identities.values()
     crlf = tmp_path / "crlf.pem"
     crlf.write_text("\ufeff" + ca.certificate.read_text() + windows.store.read_text(), newline="\r\n")
+    # An expired copy of the certificate comes first, and the key is encrypted as Java 8 does it.
+    expired = openssl("x509", "-in", renewed.certificate, "-key", renewed.key, "-days", -1).decode()
+    des = ("-v1", "PBE-MD5-DES", "-provider", "legacy", "-provider", "default")
+    renewed.store.write_text(encrypted(renewed, "pkcs8", "-topk8", *des) + expired + renewed.certificate.read_text())
     stores = {
         "pkcs12": {"keystore.location": pkcs12.pkcs12(PASSWORD), "keystore.password": PASSWORD},
         "legacy": {"keystore.location": legacy.pkcs12(PASSWORD, "-legacy"), "keystore.password": PASSWORD},
@@ -70,6 +74,7 @@ def test_every_store_format_is_read(make_broker, ca, tmp_path):
             "key.password": PASSWORD,
         },
         "windows": {"keystore.location": crlf},
+        "des": {"keystore.location": renewed.store, "key.password": PASSWORD},
     }
     ports = {name: free_port() for name in names}
     server = make_broker(started=False)
@@ -77,7 +82,8 @@ def test_every_store_format_is_read(make_broker, ca, tmp_path):
         "listeners": ",".join(f"{name}://127.0.0.1:{port}" for name, port in ports.items()),
         "listener.security.protocol.map": ",".join(f"{name}:SSL" for name in names),
         "ssl.truststore.certificates": continued(ca.certificate.read_text()),
-        "ssl.client.auth": "required",
+        "ssl.client.auth": "REQUIRED",
+        "ssl.secure.random.implementation": "SHA1PRNG",
     } | {f"listener.name.{name}.ssl.{key}": value for name in names for key, value in stores[name].items()}
     server.start()
     for name, port in ports.items():
@@ -99,6 +105,11 @@ def test_a_jks_store_gets_a_command_that_converts_it(make_broker, ca, tmp_path):
     keytool(*command, stdin=f"{PASSWORD}\n" * 3)
     server.properties["ssl.keystore.location"] = command[command.index("-destkeystore") + 1]
     assert served_certificate(server.start().address, ca.context(identity)) == identity.der
+
+    server.kill()
+    store = ("-keystore", server.properties["ssl.keystore.location"], "-storepass", PASSWORD)
+    keytool("-genkeypair", "-keyalg", "EC", "-alias", "second", "-dname", "CN=second", *store)
+    assert "several private keys" in refusal(server)
 
 
 def test_unusable_settings_stop_the_start_with_the_reason(make_broker, ca, tmp_path):
@@ -138,7 +149,8 @@ def test_changed_files_are_reloaded_and_bad_ones_are_not(make_broker, ca, tmp_pa
         (tmp_path / "..new").symlink_to(directory)
         (tmp_path / "..new").rename(current)
 
-    first, second, alice, bob = ca.issue("broker"), ca.issue("broker"), ca.issue("alice"), other.issue("bob")
+    first, second = ca.issue("broker", hosts="DNS:LocalHost,IP:127.0.0.1"), ca.issue("broker")
+    alice, bob = ca.issue("alice"), other.issue("bob")
     mount(first.store.read_text())
     stores = {"ssl.keystore.location": current / "keys.pem", "ssl.truststore.location": current / "trust.pem"}
     server = secure(make_broker(started=False), stores | {"ssl.client.auth": "required"}).start()

@@ -24,10 +24,10 @@ struct SettingsTests {
     @Test(arguments: [
         ("ssl.keystore.type", "PKCS11"), ("ssl.truststore.type", "BCFKS"), ("ssl.provider", "Conscrypt"),
         ("ssl.engine.factory.class", "com.example.Factory"), ("ssl.keymanager.algorithm", "IbmX509"),
-        ("ssl.trustmanager.algorithm", "IbmX509"), ("ssl.secure.random.implementation", "SHA1PRNG"),
+        ("ssl.trustmanager.algorithm", "IbmX509"), ("ssl.secure.random.implementation", "BCFIPS"),
         ("ssl.enabled.protocols", "TLSv1.1"), ("ssl.enabled.protocols", "TLSv1.2,TLSv1.4"),
         ("ssl.protocol", "TLSv1"),
-        ("ssl.cipher.suites", "TLS_AES_128_GCM_SHA256,TLS_NONE"), ("ssl.cipher.suites", "nonsense"),
+        ("ssl.cipher.suites", "TLS_NONE"), ("ssl.cipher.suites", "nonsense"),
         ("ssl.client.auth", "yes"), ("ssl.endpoint.identification.algorithm", "ldaps"),
         ("ssl.keystore.key", "a key without a chain"),
         ("ssl.keystore.certificate.chain", "a chain without a key"),
@@ -42,7 +42,8 @@ struct SettingsTests {
     func `the cipher suites also limit the versions`(suite: String, version: String) throws {
         let ca = try TestAuthority()
         var server = try ca.settings(.server, "broker")
-        server.cipherSuites = [suite]
+        server.cipherSuites = ["SSL_RSA_WITH_3DES_EDE_CBC_SHA", suite]
+        #expect(server.unavailableCipherSuites == ["SSL_RSA_WITH_3DES_EDE_CBC_SHA"])
         let pair = try SessionPair(client: ca.anonymous, server: server)
         #expect(pair.handshake() && pair.client.cipherSuite == suite && pair.client.version == version)
         server.versions = version == "TLSv1.3" ? [.tls12] : [.tls13]

@@ -44,6 +44,12 @@ struct TLSMaterial: Sendable {
         let contexts = try Self.load(definition.settings, role)
         listener = ListenerTLS(
             name: definition.name, contexts: contexts, allowsPlaintext: definition.allowsPlaintext)
+        let skipped = definition.settings.unavailableCipherSuites
+        if !skipped.isEmpty {
+            logger.warning(
+                "Skipped cipher suites that OpenSSL does not have.",
+                metadata: ["listener": "\(definition.name)", "suites": "\(skipped.joined(separator: ","))"])
+        }
         if let problem = Self.validityProblem(contexts) {
             logger.error(
                 "A listener's certificate is not valid; clients will refuse it.",
@@ -106,7 +112,8 @@ struct TLSMaterial: Sendable {
                 "the subject changes from '\(old.subject)' to '\(new.subject)'; restart the broker, or run it with "
                     + "ssl.allow.dn.changes=true")
         }
-        let missing = old.hosts.filter { !new.hosts.contains($0) }
+        let missing = old.hosts.filter { host in !new.hosts.contains { $0.lowercased() == host.lowercased() }
+        }
         if !missing.isEmpty, !source.allowsHostChange {
             throw TLSError(
                 "the new certificate lacks \(missing.joined(separator: ", ")); restart the broker, or run it with "

@@ -10,7 +10,11 @@ final class Certificate: @unchecked Sendable {
 
     var pem: String { String(decoding: MemoryBIO.output { PEM_write_bio_X509($0, pointer) }, as: UTF8.self) }
 
-    func isIssued(by issuer: Certificate) -> Bool { X509_check_issued(issuer.pointer, pointer) == X509_V_OK }
+    func isIssued(by issuer: Certificate) -> Bool {
+        defer { ERR_clear_error() }
+        return X509_check_issued(issuer.pointer, pointer) == X509_V_OK
+            && X509_verify(pointer, X509_get0_pubkey(issuer.pointer)) == 1
+    }
 
     func matches(_ key: PrivateKey) -> Bool {
         defer { ERR_clear_error() }

@@ -4,6 +4,7 @@ import CSSL
 struct CipherSuites {
     private(set) var tls12: [String] = []
     private(set) var tls13: [String] = []
+    private(set) var unavailable: [String] = []
 
     /// AES-128-GCM comes first because it is the fastest on processors with AES instructions.
     private static let defaults: [String] = [
@@ -18,12 +19,19 @@ struct CipherSuites {
         for name in names.isEmpty ? Self.defaults : names where name != "TLS_EMPTY_RENEGOTIATION_INFO_SCSV" {
             let isIANA = name.hasPrefix("TLS_") || name.hasPrefix("SSL_")
             let translated = isIANA ? String(cString: OPENSSL_cipher_name(name)) : name
-            guard translated != "(NONE)", isIANA || Self.isKnown(name) else {
-                throw TLSError(
-                    "OpenSSL has no cipher suite '\(name)'; 'openssl ciphers -stdname' lists the names",
-                    property: "ssl.cipher.suites")
+            if translated.hasPrefix("TLS_") {
+                tls13.append(translated)
+            } else if translated != "(NONE)", Self.isKnown(translated) {
+                tls12.append(translated)
+            } else {
+                unavailable.append(name)
             }
-            if translated.hasPrefix("TLS_") { tls13.append(translated) } else { tls12.append(translated) }
+        }
+        // Lists written for older Java releases name suites that OpenSSL has dropped. Skipping them weakens nothing.
+        if tls12.isEmpty, tls13.isEmpty {
+            throw TLSError(
+                "OpenSSL has none of these cipher suites; 'openssl ciphers -stdname' lists the names",
+                property: "ssl.cipher.suites")
         }
     }
 

@@ -36,6 +36,11 @@ struct KeyStore {
         } else if let archive = MemoryBIO.input(bytes, { d2i_PKCS12_bio($0, nil) }) {
             defer { PKCS12_free(archive) }
             try readPKCS12(archive, password: password ?? keyPassword)
+            if readsKey, Self.keyCount(in: archive) > 1 {
+                throw error(
+                    "\(name) holds several private keys; list them with keytool -list, and remove all but one with keytool -delete -alias"
+                )
+            }
         } else {
             ERR_clear_error()
             try readPEM(bytes, password: keyPassword ?? password, readsKey: readsKey)
@@ -48,11 +53,21 @@ struct KeyStore {
 
     /// The key's certificate, followed by its issuers. A Java key store may also hold unrelated certificates.
     static func chain(for key: PrivateKey, among certificates: [Certificate]) -> [Certificate] {
+        // After a renewal, a store may hold the old and the new certificate for one key.
+        let isValid = certificates.map {
+            CertificateInfo($0.pointer).validityProblem(atMs: Int64(time(nil)) * 1000) == nil
+        }
+        let certificates = [true, false].flatMap { wanted in
+            zip(certificates, isValid).filter { $0.1 == wanted }.map(\.0)
+        }
         guard var last = certificates.first(where: { $0.matches(key) }) else { return [] }
         var chain = [last]
-        while let issuer = certificates.first(where: { candidate in
-            last.isIssued(by: candidate) && !chain.contains { X509_cmp($0.pointer, candidate.pointer) == 0 }
-        }) {
+        while !last.isIssued(by: last),
+            let issuer = certificates.first(where: { candidate in
+                last.isIssued(by: candidate)
+                    && !chain.contains { X509_cmp($0.pointer, candidate.pointer) == 0 }
+            })
+        {
             chain.append(issuer)
             last = issuer
         }
@@ -90,11 +105,34 @@ struct KeyStore {
         ERR_clear_error()
         if parse(archive, password: password) || (!hasMAC && parse(archive, password: nil)) { return }
         let reason = TLSError.takeOpenSSLReason()
-        // Java 8 encrypts certificates with RC2, which OpenSSL 3 keeps in its legacy provider.
-        if OSSL_PROVIDER_try_load(nil, "legacy", 1) != nil, parse(archive, password: password) { return }
+        if Self.loadLegacyCiphers(), parse(archive, password: password) { return }
         throw error(
             "cannot decrypt \(name) (\(reason)); export it again with AES, and with one password for the store "
                 + "and its key")
+    }
+
+    /// Java 8 encrypts stores with RC2 and keys with DES, which OpenSSL 3 keeps in its legacy provider.
+    private static func loadLegacyCiphers() -> Bool {
+        defer { ERR_clear_error() }
+        return OSSL_PROVIDER_try_load(nil, "legacy", 1) != nil
+    }
+
+    /// `PKCS12_parse` returns only the first key. Keys are encrypted one by one, so their bags can be counted.
+    private static func keyCount(in archive: OpaquePointer) -> Int {
+        var count = 0
+        let safes = PKCS12_unpack_authsafes(archive)
+        while let safe = OPENSSL_sk_shift(safes)?.assumingMemoryBound(to: PKCS7.self) {
+            let bags = PKCS12_unpack_p7data(safe)
+            while let bag = OpaquePointer(OPENSSL_sk_shift(bags)) {
+                if [NID_keyBag, NID_pkcs8ShroudedKeyBag].contains(PKCS12_SAFEBAG_get_nid(bag)) { count += 1 }
+                PKCS12_SAFEBAG_free(bag)
+            }
+            OPENSSL_sk_free(bags)
+            PKCS7_free(safe)
+        }
+        OPENSSL_sk_free(safes)
+        ERR_clear_error()
+        return count
     }
 
     private mutating func parse(_ archive: OpaquePointer, password: String?) -> Bool {
@@ -124,7 +162,11 @@ struct KeyStore {
             certificates.append(Certificate(owning: pointer))
         }
         guard readsKey, let block = blocks.first(where: \.isPrivateKey) else { return }
-        guard let pointer = Self.decode(block, password: password, PEM_read_bio_PrivateKey) else {
+        var decoded = Self.decode(block, password: password, PEM_read_bio_PrivateKey)
+        if decoded == nil, block.isEncrypted, password != nil, Self.loadLegacyCiphers() {
+            decoded = Self.decode(block, password: password, PEM_read_bio_PrivateKey)
+        }
+        guard let pointer = decoded else {
             if !block.isEncrypted {
                 throw .openSSL("\(name) has a damaged key; replace it", property: property)
             }

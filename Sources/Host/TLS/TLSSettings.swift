@@ -74,6 +74,11 @@ package struct TLSSettings: Equatable, Sendable {
             "ssl.cipher.suites", "ssl.client.auth", "ssl.endpoint.identification.algorithm",
         ] + javaProperties.map(\.name)
 
+    /// Those of `cipherSuites` that are skipped, because this OpenSSL does not have them.
+    package var unavailableCipherSuites: [String] {
+        (try? CipherSuites(cipherSuites))?.unavailable ?? cipherSuites
+    }
+
     /// The paths that a context reads.
     package var files: [String] {
         [keyStore, certificateChain, trustStore].compactMap { source in
@@ -89,7 +94,10 @@ package struct TLSSettings: Equatable, Sendable {
         ("ssl.trustmanager.algorithm", ["PKIX", "SunPKIX", "SunX509", "X509"]),
         ("ssl.provider", ["SunJSSE"]),
         ("ssl.engine.factory.class", ["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"]),
-        ("ssl.secure.random.implementation", []),
+        (
+            "ssl.secure.random.implementation",
+            ["SHA1PRNG", "NativePRNG", "NativePRNGBlocking", "NativePRNGNonBlocking", "DRBG"]
+        ),
     ]
 
     private static func checkJavaProperties(_ values: [String: String]) throws(TLSError) {

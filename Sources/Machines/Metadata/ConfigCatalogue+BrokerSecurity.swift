@@ -42,7 +42,7 @@ extension ConfigCatalogue {
                 .init(.string, "ssl.keymanager.algorithm", "SunX509", "Only Java's standard values are accepted."),
                 .init(.string, "ssl.trustmanager.algorithm", "PKIX", "Only Java's standard values are accepted."),
                 .init(.string, "ssl.provider", nil, "Only SunJSSE is accepted; TLS is provided by OpenSSL."),
-                .init(.string, "ssl.secure.random.implementation", nil, "Must be unset on a TLS listener."),
+                .init(.string, "ssl.secure.random.implementation", nil, "Only Java's standard values are accepted; OpenSSL's generator is used."),
                 .init(.class, "ssl.engine.factory.class", nil, "Only Kafka's default class is accepted."),
             ])
         addLines(

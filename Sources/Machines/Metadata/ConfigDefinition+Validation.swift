@@ -84,7 +84,7 @@ extension ConfigDefinition {
     private func validate(text value: String) throws(ConfigError) {
         switch validator {
         case .oneOf(let allowed):
-            let ignoresCase = name == "group.consumer.migration.policy"  // As in Kafka.
+            let ignoresCase = ["group.consumer.migration.policy", "ssl.client.auth"].contains(name)  // As in Kafka.
             if !allowed.contains(ignoresCase ? value.lowercased() : value) {
                 throw wrong(value, "String must be one of: \(allowed.joined(separator: ", "))")
             }

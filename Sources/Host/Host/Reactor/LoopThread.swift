@@ -111,7 +111,14 @@ final class LoopThread<Logic: LoopLogic> {
         if event.data & Self.listenerWord != 0 { return accept(at: Int(event.data & 0xFF)) }
         guard let connection = connections[word: event.data] else { return }  // Closed earlier in this turn.
         if let handshake = connection.handshake { return continueHandshake(connection, handshake) }
-        if event.events & (NT_ERROR | NT_HANGUP | NT_PEER_CLOSED) != 0 { return drop(connection) }
+        if event.events & (NT_ERROR | NT_HANGUP | NT_PEER_CLOSED) != 0 {
+            // A throttled acks=0 producer may close as soon as it has written its last request.
+            guard event.events & (NT_ERROR | NT_HANGUP) == 0, !connection.awaitsPlace, connection.hasWorkLeft else {
+                return drop(connection)
+            }
+            connection.hasPeerClosed = true
+            updateInterest(connection)
+        }
         if event.events & NT_WRITABLE != 0 {
             connection.isBlocked = false
             sendAndResume(connection)
@@ -323,6 +330,8 @@ final class LoopThread<Logic: LoopLogic> {
                 connection.isQueuedToRead = true
                 bufferedInputQueue.append(connection)
             }
+        } else if connection.broker.throttledUntil != nil, !connection.hasPeerClosed {
+            interest |= NT_PEER_CLOSED
         }
         if connection.isBlocked { interest |= NT_WRITABLE }
         guard interest != connection.interest else { return }
@@ -333,6 +342,8 @@ final class LoopThread<Logic: LoopLogic> {
     }
 
     private func closeIfIdle(_ connection: SocketConnection) {
+        // A throttled connection is silent on our orders.
+        if let until = connection.broker.throttledUntil { connection.lastActive = max(connection.lastActive, until) }
         // One that is exempt is looked at again like one that was busy just now: it may not stay exempt.
         let lastActive = connection.broker.isExemptFromIdle ? now.instant : connection.lastActive
         let deadline = Instant(nanoseconds: lastActive.nanoseconds + settings.idleNanoseconds)

@@ -1,4 +1,5 @@
 import CLinux
+import Glibc
 import Loops
 import Ports
 import TLS
@@ -20,6 +21,8 @@ final class SocketConnection {
     var handshake: ServerHandshake?
     /// Nothing has been received yet.
     var isNew = true
+    /// The peer has closed its side, but its requests are still to be served.
+    var hasPeerClosed = false
     /// It is in the loop's `bufferedInputQueue`.
     var isQueuedToRead = false
 
@@ -78,6 +81,13 @@ final class SocketConnection {
 
     /// It has not greeted or not authenticated yet, so a new connection may take its place.
     var isEvictable: Bool { acceptedAt != nil && (greetBy != nil || broker.awaitsAuthentication) }
+
+    /// Whether closing it now would lose a request or a response.
+    var hasWorkLeft: Bool {
+        var byte: UInt8 = 0
+        return keptCount > 0 || broker.hasRepliesOutstanding || !broker.output.isEmpty || hasUnsentRecords
+            || tls?.hasBufferedInput == true || recv(descriptor, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT)) > 0
+    }
 
     /// Output that has left `broker.output` is encrypted, and waits for the socket.
     var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? false }
