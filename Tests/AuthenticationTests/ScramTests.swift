@@ -121,7 +121,7 @@ struct ScramTests {
         let login = SASLLogin(
             mechanism.sasl, user: "id", password: Base64.encode(hmac), isDelegationToken: true)
         let owner = AuthenticatedUser(
-            principal: "User:alice", mechanism: mechanism.sasl, expiresAtMs: 1000, isDelegationToken: true)
+            principal: "User:alice", mechanism: mechanism.sasl, expiresAtMs: 1000, tokenID: "id")
         #expect(try exchange(login, settings, credentials: credentials, nowMs: 999).user == owner)
         #expect(try exchange(login, settings, credentials: credentials, nowMs: 1000).failure != nil)
         #expect(try exchange(login, settings, credentials: TestCredentials()).failure != nil)

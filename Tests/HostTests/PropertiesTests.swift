@@ -26,7 +26,7 @@ struct PropertiesTests {
     }
 
     @Test func `complaints name the line`() {
-        let properties = Properties(parsing: "a=1\r\n\r\na=2\r\n=3\r\nb=\\u12", source: "f")
+        let properties = Properties(parsing: "a=1\r\n\r\na=2\r\n=3\r\nb=\\u12\r\na=1", source: "f")
         #expect(
             properties.problems.map(\.description) == [
                 "f:3: 'a' is set twice; first at f:1", "f:4: a property needs a name before '='",

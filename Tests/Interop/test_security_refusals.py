@@ -136,10 +136,11 @@ def test_a_delegation_token_acts_as_its_owner_until_it_is_expired(cluster):
             assert scram(holder, *credentials)[0] == 0
             assert holder.ask(CREATE_TOKEN, 1, struct.pack(">iq", 0, -1))[:2] == struct.pack(">h", 64)
             holder.ask(METADATA, 1, metadata_body("seen-by-token"))
-        expect_log(cluster, "audit=denial", "principal=User:alice", "seen-by-token")
-        assert (
-            owner.ask(EXPIRE_TOKEN, 1, struct.pack(">i", len(digest)) + digest + struct.pack(">q", -1))[:2] == b"\0\0"
-        )
+            expect_log(cluster, "audit=denial", "principal=User:alice", "seen-by-token")
+            at_once = struct.pack(">i", len(digest)) + digest + struct.pack(">q", -1)
+            assert owner.ask(EXPIRE_TOKEN, 1, at_once)[:2] == b"\0\0"
+            with pytest.raises(ConnectionError):
+                holder.ask(METADATA, 1, metadata_body())
     with Connection(cluster.address("CLEAR")) as holder:
         assert scram(holder, *credentials)[0] == AUTHENTICATION_FAILED
 

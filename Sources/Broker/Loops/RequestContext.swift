@@ -68,7 +68,7 @@ package final class RequestOrigin: Sendable {
 
     /// By SASL or a client certificate.
     package var isAuthenticated: Bool { proof.isAuthenticated }
-    package var isDelegationToken: Bool { proof.session?.isDelegationToken ?? false }
+    package var isDelegationToken: Bool { proof.session?.tokenID != nil }
 
     package init(
         kind: Kind, principal: Principal, listener: String, address: String, connection: ConnectionID?,

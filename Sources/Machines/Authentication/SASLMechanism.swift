@@ -21,16 +21,17 @@ package struct AuthenticatedUser: Equatable, Sendable {
     package let mechanism: SASLMechanism
     /// When the bearer or delegation token expires, in milliseconds since 1970. Nil for a password.
     package let expiresAtMs: Int64?
-    package let isDelegationToken: Bool
+    /// The id of the delegation token that was used, if any.
+    package let tokenID: String?
 
     package init(
         principal: String, mechanism: SASLMechanism, expiresAtMs: Int64? = nil,
-        isDelegationToken: Bool = false
+        tokenID: String? = nil
     ) {
         self.principal = principal
         self.mechanism = mechanism
         self.expiresAtMs = expiresAtMs
-        self.isDelegationToken = isDelegationToken
+        self.tokenID = tokenID
     }
 }
 

@@ -63,10 +63,10 @@ extension ConfigCatalogue {
 
     @_optimize(none)
     private mutating func addAuthorization() {
+        add("principal.builder.class", .class, nil, reach: .perBroker, ofListeners: true, does: "Must be unset or Kafka's DefaultKafkaPrincipalBuilder.")
         addLines(
             .now, ofListeners: true,
             [
-                .init(.class, "principal.builder.class", nil, "Must be unset or Kafka's DefaultKafkaPrincipalBuilder."),
                 .init(.string, "ssl.principal.mapping.rules", "DEFAULT", "Rules that map certificate subjects to user names."),
             ])
         addLines(.now, [

@@ -104,7 +104,7 @@ extension Controller {
         // Storing these would suggest that they apply. A stored value can still be deleted.
         let startOnly = set.filter { name in
             guard let base = catalogue[name]?.name else { return false }
-            return base.hasPrefix("sasl.") || base == "connections.max.reauth.ms" || base == "allow.plaintext"
+            return base.hasPrefix("sasl.") || ["connections.max.reauth.ms", "allow.plaintext", "principal.builder.class"].contains(base)
         }
         if !startOnly.isEmpty {
             throw MetadataError(

@@ -24,7 +24,7 @@ extension LoopHarness.Peer {
         connection.client.origin = RequestOrigin(
             kind: kind, principal: Principal("User:\(user)"), listener: old.listener, address: address,
             connection: old.connection,
-            proof: .sasl(SASLSession(mechanism: "PLAIN", isDelegationToken: false, expiresAt: nil)))
+            proof: .sasl(SASLSession(mechanism: "PLAIN", tokenID: nil, expiresAt: nil)))
         return self
     }
 }

@@ -51,6 +51,36 @@ struct QuotaTests {
         for _ in 0..<3 { #expect(try harness.ask(produce, from: peer).throttleTimeMs == 0) }
     }
 
+    @Test func `a producer that reconnects first waits for its debt`() throws {
+        let harness = LoopHarness()
+        let topic = try harness.addTopic("t")
+        let produce = makeProduce(topic, makeBatch([record, record, record]))
+        set(.producerByteRate, 1000, in: harness)
+        let delay = try harness.ask(produce, from: harness.connect()).throttleTimeMs
+        let again = harness.connect()
+        harness.send(produce, from: again)
+        harness.advance(milliseconds: Int64(delay) - 10)
+        #expect(topic.partition(0)?.logEnd == 3)
+        harness.advance(milliseconds: 20)
+        #expect(try harness.answer(to: ProduceRequest.self, from: again) != nil)
+        #expect(topic.partition(0)?.logEnd == 6)
+    }
+
+    @Test func `a request that throttling delays past the session's end is still served`() throws {
+        let harness = LoopHarness { $0.security.listeners["PLAINTEXT"] = .plain(sessionMs: 1000) }
+        let produce = makeProduce(try harness.addTopic("t"), makeBatch([record, record, record]))
+        set(.producerByteRate, 1000, in: harness)
+        let peer = harness.connect()
+        try harness.logIn("alice", from: peer)
+        let delay = try harness.ask(produce, from: peer).throttleTimeMs
+        harness.send(MetadataRequest(), from: peer)
+        harness.advance(milliseconds: Int64(delay) + 10)
+        #expect(try harness.answer(to: MetadataRequest.self, from: peer) != nil)
+        harness.advance(milliseconds: 1000)
+        harness.send(MetadataRequest(), from: peer)
+        #expect(peer.connection.isClosing)
+    }
+
     @Test func `a consumer gets its rate, even if it reconnects for every fetch`() throws {
         let harness = LoopHarness()
         let topic = try harness.addTopic("t")

@@ -27,13 +27,14 @@ package enum IdentityProof: Sendable {
 
 package struct SASLSession: Sendable {
     package let mechanism: String
-    package let isDelegationToken: Bool
+    /// The id of the delegation token that was used, if any.
+    package let tokenID: String?
     /// From then on the client must re-authenticate before its next request (KIP-368).
     package let expiresAt: Instant?
 
-    package init(mechanism: String, isDelegationToken: Bool, expiresAt: Instant?) {
+    package init(mechanism: String, tokenID: String?, expiresAt: Instant?) {
         self.mechanism = mechanism
-        self.isDelegationToken = isDelegationToken
+        self.tokenID = tokenID
         self.expiresAt = expiresAt
     }
 }

@@ -23,6 +23,9 @@ package final class ClientState {
     /// Until then, requests need not pass `ClientAuthenticator`.
     var admittedUntil: Instant = Instant(nanoseconds: .min)
     var quotas: ConnectionQuotas?
+    /// Since the last authentication.
+    var throttledNanoseconds: Int64 = 0
+    var hasProduced: Bool = false
     var produceTopologyVersion: UInt64 = 0
     var affinity: LoopAffinity = LoopAffinity()
     var spent: TurnShares.Spent = TurnShares.Spent()

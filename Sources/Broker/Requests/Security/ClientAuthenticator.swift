@@ -1,6 +1,7 @@
 import Authentication
 package import Loops
 package import Messages
+import Metadata
 import Partitions
 import Vocabulary
 
@@ -23,6 +24,7 @@ package final class ClientAuthenticator {
 
     /// ApiVersions and SaslHandshake hold only a few names.
     private static let handshakeBytesMax: Int = 8 << 10
+    private static let graceNanosecondsMax: Int64 = 60_000_000_000
 
     private let loop: LoopEnvironment
     private var log: AuthenticationLog
@@ -46,7 +48,11 @@ package final class ClientAuthenticator {
     func complete(_ connection: BrokerConnection) {
         let client = connection.client
         client.phase = .complete
-        client.admittedUntil = client.origin.proof.session?.expiresAt ?? .distantFuture
+        client.throttledNanoseconds = 0
+        // A delegation token can be expired early, so each request checks it.
+        client.admittedUntil =
+            client.session?.tokenID != nil
+            ? Instant(nanoseconds: .min) : client.session?.expiresAt ?? .distantFuture
         connection.awaitsAuthentication = false
     }
 
@@ -77,8 +83,10 @@ package final class ClientAuthenticator {
         switch connection.client.phase {
         case .new, .failed: return .refused
         case .complete:
-            if loop.now < connection.client.admittedUntil || api == .saslHandshake { return .dispatch }
-            return refuse(connection, "the session expired, and the client did not re-authenticate")
+            guard api != .saslHandshake, let reason = endOfSession(connection.client) else {
+                return .dispatch
+            }
+            return refuse(connection, reason)
         case .awaitingHandshake:
             if api == .apiVersions || api == .saslHandshake || admitAsPlaintext(connection) {
                 return .dispatch
@@ -88,6 +96,18 @@ package final class ClientAuthenticator {
             return api == .saslAuthenticate
                 ? .dispatch : refuse(connection, "\(name) request during the SASL exchange")
         }
+    }
+
+    /// - Returns: the reason, if the session has ended.
+    private func endOfSession(_ client: ClientState) -> String? {
+        guard let session = client.session, let expiresAt = session.expiresAt else { return nil }
+        // A throttled client's requests are read late, although they were sent in time.
+        if loop.now - expiresAt >= min(client.throttledNanoseconds, Self.graceNanosecondsMax) {
+            return "the session expired, and the client did not re-authenticate"
+        }
+        guard let id = session.tokenID else { return nil }
+        let expiresAtMs = loop.topology.image.delegationToken(id: id)?.expiresAtMs ?? 0
+        return expiresAtMs > loop.turn.now.timestamp.milliseconds ? nil : "the delegation token has expired"
     }
 
     @discardableResult
@@ -247,7 +267,7 @@ package final class ClientAuthenticator {
             ]
             let lifetimeMs = limits.compactMap { $0 }.min()
             let session = SASLSession(
-                mechanism: mechanism.rawValue, isDelegationToken: user.isDelegationToken,
+                mechanism: mechanism.rawValue, tokenID: user.tokenID,
                 expiresAt: lifetimeMs.map { loop.now.adding(milliseconds: $0) })
             begin(session, of: principal, on: connection)
             return .success((bytes, lifetimeMs ?? 0))

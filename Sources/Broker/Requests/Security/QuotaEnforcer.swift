@@ -3,6 +3,7 @@ import Messages
 import Metadata
 import Partitions
 import Vocabulary
+import Wire
 
 /// The quotas that apply to a connection, resolved once for its principal and client id.
 final class ConnectionQuotas {
@@ -14,14 +15,14 @@ final class ConnectionQuotas {
     fileprivate let time: QuotaBucket?
     fileprivate var hasFetched: Bool = false
 
-    fileprivate init(_ context: RequestContext, _ loop: LoopEnvironment) {
+    fileprivate init(_ origin: RequestOrigin, clientID: String, _ loop: LoopEnvironment) {
         let quotas = loop.topology.image.clientQuotas
         let bucket = { (key: QuotaKey) in
             loop.broker.quotas.bucket(
-                key, principal: context.origin.principal, clientID: context.clientID ?? "", in: quotas,
+                key, principal: origin.principal, clientID: clientID, in: quotas,
                 now: loop.now)
         }
-        (origin, clientID, generation) = (context.origin, (context.clientID ?? "").exact, quotas.generation)
+        (self.origin, self.clientID, generation) = (origin, clientID.exact, quotas.generation)
         (produce, fetch, time) = (
             bucket(.producerByteRate), bucket(.consumerByteRate), bucket(.requestPercentage)
         )
@@ -49,7 +50,7 @@ package final class QuotaEnforcer {
 
     @inline(never)
     private func charge(_ context: RequestContext, bytes: Int, on connection: BrokerConnection) {
-        guard let quotas = resolve(context, connection.client) else { return }
+        guard let quotas = resolve(connection.client, clientID: context.clientID ?? "") else { return }
         if context.apiKey == ApiKey.produce.rawValue, let bucket = quotas.produce {
             throttle(connection, bucket.charge(Double(bytes), at: loop.now), by: bucket)
         }
@@ -60,22 +61,35 @@ package final class QuotaEnforcer {
         }
     }
 
+    /// Makes a new connection wait for its client's debt, or reconnecting would avoid every delay.
+    @inline(never)
+    func delaysFirstProduce(_ frame: UnsafeMutableRawBufferPointer, on connection: BrokerConnection) -> Bool {
+        guard loop.hasQuotas else { return false }
+        // After the API key, version and correlation id. The dispatcher reports a malformed header.
+        var at = 8
+        let range = try? readStringRange(frame.bytes, &at, flexible: false, "clientId")
+        let clientID = range.map { String(decoding: frame[$0], as: UTF8.self) } ?? ""
+        guard let bucket = resolve(connection.client, clientID: clientID)?.produce else { return false }
+        throttle(connection, bucket.delayMs(at: loop.now), by: bucket)
+        return connection.throttledUntil != nil
+    }
+
     private static func isExempt(_ apiKey: Int16) -> Bool {
         [ApiKey.apiVersions, .saslHandshake, .saslAuthenticate].contains { $0.rawValue == apiKey }
     }
 
-    private func resolve(_ context: RequestContext, _ client: ClientState) -> ConnectionQuotas? {
-        guard loop.hasQuotas, context.origin.kind == .client, client.isAuthenticationComplete else {
+    private func resolve(_ client: ClientState, clientID: String) -> ConnectionQuotas? {
+        guard loop.hasQuotas, client.origin.kind == .client, client.isAuthenticationComplete else {
             client.quotas = nil
             return nil
         }
-        if let known = client.quotas, known.origin === context.origin,
-            known.clientID == (context.clientID ?? "").exact,
+        if let known = client.quotas, known.origin === client.origin,
+            known.clientID == clientID.exact,
             known.generation == loop.topology.image.clientQuotas.generation
         {
             return known
         }
-        client.quotas = ConnectionQuotas(context, loop)
+        client.quotas = ConnectionQuotas(client.origin, clientID: clientID, loop)
         return client.quotas
     }
 
@@ -158,13 +172,15 @@ package final class QuotaEnforcer {
         let until = loop.now.adding(milliseconds: Int64(milliseconds))
         guard milliseconds > 0, connection.throttledUntil.map({ $0 < until }) ?? true else { return }
         let isScheduled = connection.throttledUntil != nil
+        connection.client.throttledNanoseconds += until - (connection.throttledUntil ?? loop.now)
         connection.throttledUntil = until
         if !isScheduled { scheduleResume(connection, at: until) }
     }
 
     /// Checks every second, so that correcting a quota that was set far too low ends the delays that it caused.
     private func scheduleResume(_ connection: BrokerConnection, at time: Instant) {
-        loop.timers.schedule(at: min(time, loop.now.adding(milliseconds: 1000))) { [weak connection, unowned self] in
+        loop.timers.schedule(at: min(time, loop.now.adding(milliseconds: 1000))) {
+            [weak connection, unowned self] in
             guard let connection, !connection.isClosed, let until = connection.throttledUntil else { return }
             let generation = loop.topology.image.clientQuotas.generation
             if until > loop.now, (connection.client.quotas?.generation ?? generation) == generation {

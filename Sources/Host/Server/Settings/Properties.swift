@@ -82,6 +82,7 @@ package struct Properties: Sendable {
 
     private mutating func add(_ name: String, _ value: String, _ place: String) {
         if let before = property(name) {
+            if before.value.utf8.elementsEqual(value.utf8) { return }
             problems.append(
                 SettingsProblem(place: place, message: "'\(name)' is set twice; first at \(before.place)"))
             return

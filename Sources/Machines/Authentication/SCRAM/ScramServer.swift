@@ -87,7 +87,7 @@ struct ScramServer: Sendable {
 
         let user = AuthenticatedUser(
             principal: token?.owner ?? "User:" + request.user, mechanism: mechanism.sasl,
-            expiresAtMs: token?.expiresAtMs, isDelegationToken: request.isToken)
+            expiresAtMs: token?.expiresAtMs, tokenID: request.isToken ? request.user : nil)
         let signature = mechanism.hashFunction.hmac(transcript, key: credential.serverKey)
         return .authenticated(user, Array("v=\(Base64.encode(signature))".utf8))
     }
