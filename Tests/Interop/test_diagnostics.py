@@ -37,7 +37,7 @@ def test_an_unmounted_volume_is_reported(make_broker, tmp_path):
 @pytest.mark.parametrize("validate_only", [True, False])
 def test_only_a_stored_config_is_logged_as_stored(make_broker, validate_only):
     server = make_broker()
-    entry = ConfigEntry("max.connections", "77", incremental_operation=AlterConfigOpType.SET)
+    entry = ConfigEntry("num.network.threads", "2", incremental_operation=AlterConfigOpType.SET)
     resource = ConfigResource(ResourceType.BROKER, "1", incremental_configs=[entry])
     admin = AdminClient({"bootstrap.servers": server.bootstrap, "log_level": 0})
     result(admin.incremental_alter_configs([resource], validate_only=validate_only))

@@ -21,6 +21,15 @@ enum ConfigurationPage {
         ("groups", ["group.", "offset"]),
         ("transactions", ["transaction", "producer."]),
         ("zookeeper", ["zookeeper."]),
+        ("tls", ["ssl."]),
+        ("sasl", ["sasl.", "delegation.", "connection.", "connections.max.reauth."]),
+        (
+            "security",
+            [
+                "security.", "authorizer.", "super.", "allow.", "principal.", "audit.", "config.", "quota.",
+                "controller.quota.", "client.quota.",
+            ]
+        ),
     ]
 
     private static let topicDefaults = Set(

@@ -30,8 +30,7 @@ struct ConfigurationPageTests {
 
     @Test func `the tables hold exactly the properties that the broker reads`() throws {
         let read = try namesInUse()
-        // The broker reads this one only to refuse it.
-        let undocumented = read.subtracting(rows()).subtracting(["authorizer.class.name"])
+        let undocumented = read.subtracting(rows())
         #expect(undocumented.isEmpty, "The broker reads these. Define them with the effect .now or .atStart.")
         let unread = rows().subtracting(read)
         #expect(unread.isEmpty, "Nothing reads these. Define them with the effect .later.")

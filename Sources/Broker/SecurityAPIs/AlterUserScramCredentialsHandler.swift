@@ -12,9 +12,12 @@ package final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedH
     package typealias Request = AlterUserScramCredentialsRequest
 
     private let changes: SecurityChanges
+    /// This broker's own.
+    private let logins: [SASLLogin]
 
     package init(loop: ControlEnvironment, controller: ControllerClient) {
         changes = SecurityChanges(loop: loop, controller: controller)
+        logins = loop.broker.config.security.listeners.values.compactMap(\.login)
     }
 
     package static func accesses(of request: Request, version: Int16) -> [Access] {
@@ -58,7 +61,9 @@ package final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedH
         }
         for upsertion in request.upsertions { wanted[upsertion.name] = Self.change(upsertion) }
         let items = users.map { user, isRepeated -> Result<ScramChange, MetadataError> in
-            if let change = wanted[user], !isRepeated { return .success(change) }
+            if let change = wanted[user], !isRepeated {
+                return refusal(of: change).map { .failure($0) } ?? .success(change)
+            }
             return .failure(
                 MetadataError(
                     .duplicateResource, "A user credential cannot be altered twice in the same request"))
@@ -66,6 +71,16 @@ package final class AlterUserScramCredentialsHandler: AnyBrokerHandler, AuditedH
         changes.submitEach(items, as: SecurityCommand.alterScram) { errors in
             reply.send(Self.response(zip(users, errors).map { ($0.user, $1) }))
         }
+    }
+
+    /// Without their user, brokers cannot form a quorum again, and so nobody could re-create it.
+    private func refusal(of change: ScramChange) -> MetadataError? {
+        let isOwn = logins.contains {
+            $0.user.exact == change.user.exact && $0.mechanism.scram?.rawValue == change.mechanism
+        }
+        guard isOwn, change.credential == nil else { return nil }
+        return MetadataError(
+            .policyViolation, "Brokers log in with this credential. Move them to another user first.")
     }
 
     private static func users(in request: Request) -> NamedUsers {

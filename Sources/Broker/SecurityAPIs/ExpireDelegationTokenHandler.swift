@@ -25,8 +25,14 @@ package final class ExpireDelegationTokenHandler: AnyBrokerHandler {
     }
 
     package func handle(_ request: Request, _ reply: Reply<ExpireDelegationTokenResponse>) {
-        tokens.changeExpiry(ofToken: request.hmac, for: reply.context, "expire") { id, principal in
-            .expireToken(id: id, by: principal, periodMs: request.expiryTimePeriodMs)
+        // Unlike in Kafka, a super user can revoke any token, such as that of a deleted user.
+        let revokes =
+            request.expiryTimePeriodMs < 0
+            && tokens.loop.broker.config.authorizer?.isSuperUser(reply.context.origin.principal) == true
+        tokens.changeExpiry(ofToken: request.hmac, for: reply.context, "expire") {
+            [loop = tokens.loop] id, principal in
+            let owner = revokes ? loop.image.delegationToken(id: id)?.owner : nil
+            return .expireToken(id: id, by: owner ?? principal, periodMs: request.expiryTimePeriodMs)
         } completion: {
             reply.send(Self.response($0, expiresAtMs: $1))
         }

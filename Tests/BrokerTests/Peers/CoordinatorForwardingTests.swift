@@ -9,7 +9,7 @@ import Vocabulary
 
 /// Brokers behind one address. Group `i` has its coordinator on the broker at index `i`.
 struct CoordinatorForwardingTests {
-    private let authorizer = RecordingAuthorizer()
+    private let authorizer = RecordingAuthorizer(isEveryoneBroker: true)
     private let cluster: PeeredBrokers
     private let groups = (0..<3).map { groupID(inPartition: $0, of: 3) }
 

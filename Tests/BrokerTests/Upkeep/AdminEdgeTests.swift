@@ -92,7 +92,7 @@ struct AdminEdgeTests {
     }
 
     @Test(arguments: [
-        "max.connections", "max.connections.per.ip", "num.network.threads", "num.recovery.threads.per.data.dir",
+        "num.network.threads", "num.recovery.threads.per.data.dir",
         "listeners", "listener.security.protocol.map",
     ])
     func `what is read at the start only is kept when it is set while the broker runs, and says so`(name: String) throws {

@@ -122,7 +122,8 @@ struct TokenSession {
                 "delegation tokens are disabled; set delegation.token.secret.key on every broker"
             case .delegationTokenRequestNotAllowed:
                 "managing tokens needs --command-config with a password or a certificate, not with a token"
-            case .delegationTokenOwnerMismatch: "only the token's owner, requester and renewers may change it"
+            case .delegationTokenOwnerMismatch:
+                "only the token's owner and renewers may change it; a super user may revoke it"
             case .delegationTokenExpired: "the token has expired; create a new one"
             default: nil
             }
