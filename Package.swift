@@ -128,7 +128,7 @@ let modules: [Module] = [
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Client"]),
-    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "Cryptography", "Authentication"],
+    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS"],
          packages: ["Histogram"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",

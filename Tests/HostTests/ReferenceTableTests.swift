@@ -1,11 +1,12 @@
 import Broker
 import Foundation
-import Host
 import Messages
+import Metadata
 import Requests
 import Testing
 import Vocabulary
 
+@testable import Host
 @testable import Loops
 @testable import Partitions
 
@@ -62,6 +63,10 @@ struct ReferenceTableTests {
             groupLags: [GroupLag(group: "g", topic: "t", partition: 0, committed: 0)], of: LoopID(0))
         var process = ProcessNumbers()
         process.disks = [ProcessNumbers.Disk(name: "d", isOnline: true, availableBytes: 0)]
+        process.transport.tls["SSL"] = ListenerTLS.Numbers(expiresAtMs: 1)
+        process.transport.rates = ConnectionRates.Numbers(
+            pausedMsByListener: ["SSL": 1], rejectedByAddress: ["a": 1])
+        process.throttled = [(QuotaGroup(key: .producerByteRate, user: nil, clientID: nil), 1)]
         let partition = PartitionNumbers(
             id: TopicPartition(topic: "t", partition: 0), start: 0, end: 0, logBytes: 0)
         return PrometheusText.render(metrics, process: process, partitions: [partition])

@@ -50,7 +50,7 @@ def test_a_plaintext_cluster_is_secured_by_two_rolling_restarts(new_cluster, tmp
             secret.write_text(password(user))
             cluster.tool("user", "create", user, "--mechanism", "SCRAM-SHA-512", "--password-file", secret)
         restart_each(cluster, load, accept_both)
-    assert logged(cluster.servers[0], "still accept plaintext")
+    assert logged(cluster.servers[0], "still accept plaintext") and logged(cluster.servers[0], "audit=plaintext")
 
     admin = write_config(tmp_path / "admin.properties", sasl_config(authority, "admin"))
     for resource in ("--topic", "--group", "--transactional-id"):
@@ -91,6 +91,7 @@ PROVIDERS = {"config.providers": "file,dir,env,vault"} | {
     [
         ({"authorizer.class.name": "com.example.Ranger"}, "StandardAuthorizer"),
         ({"authorizer.class.name": AUTHORIZER, "super.users": "admin"}, "User:NAME"),
+        ({"authorizer.class.name": AUTHORIZER, "super.users": "User:a,User:b"}, "separated by semicolons"),
         ({"security.inter.broker.protocol": "SSL"}, "no client listener uses SSL"),
         ({"listener.security.protocol.map": "PLAINTEXT:TLS"}, "unknown protocol"),
         ({"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,HTTP:SASL_SSL"}, "PLAINTEXT or SSL"),

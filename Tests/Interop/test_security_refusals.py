@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import hmac
+import json
 import struct
 
 import pytest
@@ -214,3 +215,15 @@ def test_a_broker_without_a_controller_listener_joins_over_tls_and_sasl(cluster)
         assert server.stop(30) == 0
     finally:
         server.kill()
+
+
+def test_the_brokers_user_cannot_be_deleted(cluster):
+    assert "Brokers log in with this credential" in cluster.tool("user", "delete", "node", code=1)
+
+
+def test_a_super_user_revokes_the_token_of_a_deleted_user(cluster):
+    cluster.tool("user", "create", "leaver", "--generate")
+    token = json.loads(cluster.tool("user", "token", "create", "--owner", "leaver", "--json").splitlines()[0])["id"]
+    cluster.tool("user", "delete", "leaver")
+    cluster.tool("user", "token", "expire", token)
+    eventually(lambda: token not in cluster.tool("user", "token", "list"), what="the token's removal")

@@ -24,8 +24,7 @@ struct ConfigCatalogueTests {
                 case .perBroker, .perListener: "per-broker"
                 case .clusterWide: "cluster-wide"
                 }
-            // Only the default principal builder exists.
-            #expect(updateMode == (fact.name == "principal.builder.class" ? "read-only" : fact.updateMode), "\(fact.name)")
+            #expect(updateMode == fact.updateMode, "\(fact.name)")
             if Self.ownDefaults.contains(fact.name) { continue }
             #expect(definition.defaultValue == fact.defaultValue, "\(fact.name)")
         }

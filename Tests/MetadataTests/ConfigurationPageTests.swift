@@ -50,10 +50,15 @@ struct ConfigurationPageTests {
         let getters = [
             "ofBroker: ", "reader.int(", "reader.text(", "reader.list(", "isOn(", "configs.number(",
         ]
-        var names: Set<String> = []
+        // The `start` command opens this file before it reads the other settings.
+        var names: Set<String> = ["audit.log.file"]
         for source in try brokerSources() {
             let pieces = source.components(separatedBy: "\"")
             for (before, literal) in zip(pieces, pieces.dropFirst()) where !literal.contains("\\(") {
+                // `SASLOAuthReader` shortens its names.
+                if before.hasSuffix("prefix + "), known.contains("sasl.oauthbearer.\(literal)") {
+                    names.insert("sasl.oauthbearer.\(literal)")
+                }
                 if known.contains(literal) || getters.contains(where: { before.hasSuffix($0) }) {
                     names.insert(literal)
                 }
@@ -62,11 +67,12 @@ struct ConfigurationPageTests {
         for name in names {
             for catalogue in catalogues { names.formUnion(catalogue[name]?.synonyms.map(\.name) ?? []) }
         }
-        // Built at run time by `InternalTopic` and `ConfigCatalogue.bounds(ofGroup:)`.
+        // Built at run time by `InternalTopic`, `SASLOAuthReader` and `ConfigCatalogue.bounds(ofGroup:)`.
         for prefix in ["offsets.topic", "transaction.state.log"] {
             let suffixes = ["num.partitions", "replication.factor", "segment.bytes", "min.isr"]
             names.formUnion(known.intersection(suffixes.map { "\(prefix).\($0)" }))
         }
+        names.formUnion(["id", "secret"].map { "sasl.oauthbearer.client.credentials.client.\($0)" })
         for name in names where name.hasPrefix("consumer.") {
             let suffix = name.dropFirst("consumer.".count)
             names.formUnion(["group.consumer.min.\(suffix)", "group.consumer.max.\(suffix)"])

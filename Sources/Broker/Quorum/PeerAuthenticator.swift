@@ -140,6 +140,7 @@ struct PeerAuthenticator {
         case .proving, .verifying: return fail(connection, "the peer did not complete the SASL exchange")
         case .new:
             let isExempt = security.allowsPlaintext && connection.transport == .plaintext
+            if isExempt { log.admittedAsPlaintext(connection) }
             if security.securityProtocol.usesSASL, !isExempt {
                 return fail(connection, "the peer did not authenticate; this listener requires SASL")
             }

@@ -190,6 +190,7 @@ struct SASLListenerTests {
         #expect(!plain.connection.awaitsAuthentication)
         #expect(try isServed(plain, by: harness))
         #expect(plain.connection.client.origin.principal == .anonymous)
+        #expect(harness.auditFields(AuditEvent.field) == ["plaintext"])
         #expect(try !isServed(encrypted, by: harness))
     }
 

@@ -5,6 +5,8 @@ package enum AuditEvent: String, Sendable {
     case authenticationFailure = "authentication.failure"
     case denial
     case change
+    /// A peer that `allow.plaintext` has let in.
+    case plaintext
 
     package static let field: String = "audit"
 

@@ -29,6 +29,10 @@ package struct AuthenticationLog {
         write(.denial, "Refused a peer that is not a broker.", connection, principal, [("reason", reason)])
     }
 
+    package mutating func admittedAsPlaintext(_ connection: BrokerConnection) {
+        write(.plaintext, "Accepted a connection without TLS or SASL.", connection, .anonymous, [])
+    }
+
     private mutating func write(
         _ event: AuditEvent, _ message: String, _ connection: BrokerConnection, _ principal: Principal?,
         _ fields: [(key: String, value: String)]

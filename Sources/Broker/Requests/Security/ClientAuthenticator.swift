@@ -121,6 +121,7 @@ package final class ClientAuthenticator {
         guard connection.transport == .plaintext, settings[connection.listener].allowsPlaintext else {
             return false
         }
+        log.admittedAsPlaintext(connection)
         complete(connection)
         return true
     }
@@ -131,6 +132,7 @@ package final class ClientAuthenticator {
             connection.client.phase = .awaitingHandshake
             return true
         }
+        if admitAsPlaintext(connection) { return true }
         if case .tls(let subject?) = connection.transport {
             guard let principal = security.principal(ofSubject: subject) else {
                 refuse(connection, "no rule of ssl.principal.mapping.rules matches the subject \(subject)")

@@ -27,9 +27,9 @@ package final class ConnectionRates: Sendable {
     }
 
     package struct Numbers: Sendable {
-        package fileprivate(set) var pausedMsByListener: [String: Int64] = [:]
+        package internal(set) var pausedMsByListener: [String: Int64] = [:]
         /// Addresses beyond the first `labelsMax` are counted as `other`.
-        package fileprivate(set) var rejectedByAddress: [String: UInt64] = [:]
+        package internal(set) var rejectedByAddress: [String: UInt64] = [:]
     }
 
     /// A token bucket, kept as what has been taken from it.

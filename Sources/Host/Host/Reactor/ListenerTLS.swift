@@ -19,11 +19,11 @@ package final class ListenerTLS: Sendable {
     }
 
     package struct Numbers: Sendable {
-        package fileprivate(set) var handshakes: UInt64 = 0
-        package fileprivate(set) var handshakeFailures: UInt64 = 0
-        package fileprivate(set) var reloadFailures: UInt64 = 0
+        package internal(set) var handshakes: UInt64 = 0
+        package internal(set) var handshakeFailures: UInt64 = 0
+        package internal(set) var reloadFailures: UInt64 = 0
         /// When the first certificate of the chain expires.
-        package fileprivate(set) var expiresAtMs: Int64?
+        package internal(set) var expiresAtMs: Int64?
     }
 
     package let name: String

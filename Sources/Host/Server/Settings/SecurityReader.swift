@@ -96,7 +96,11 @@ struct SecurityReader {
         if (reader.text("authorizer.class.name") ?? "").isEmpty { return [] }
         let names = (reader.text("super.users") ?? "").exact.split(separator: ";").map(
             ConfigDefinition.trimmed)
-        for name in names where !name.isEmpty && name.exact.split(separator: ":", maxSplits: 1).count != 2 {
+        // A subject can contain commas, but not this.
+        for name in names
+        where !name.isEmpty
+            && (name.exact.split(separator: ":", maxSplits: 1).count != 2 || name.contains(",User:"))
+        {
             reader.add(
                 "super.users", "'\(name)' is not a principal; write User:NAME, separated by semicolons")
         }

@@ -23,6 +23,14 @@ struct SecurityWarnings {
         add(
             "Listeners still accept plaintext; remove allow.plaintext when all peers are secured.",
             all.filter { security[$0.name].allowsPlaintext })
+        if settings.broker.authorizer != nil {
+            add(
+                "This broker's own user is not in super.users; without CLUSTER_ACTION, replication fails.",
+                kafka.filter { listener in
+                    guard let user = security[listener.name].login?.user, !user.isEmpty else { return false }
+                    return !superUsers.contains(Principal("User:\(user)"))
+                })
+        }
         if settings.broker.authorizer == nil {
             add(
                 "Clients authenticate, but each has every permission; set authorizer.class.name to enforce ACLs.",
