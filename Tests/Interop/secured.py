@@ -4,10 +4,9 @@ from pathlib import Path
 from typing import Any
 
 from certificates import Authority
-from identity_provider import AUDIENCE, ISSUER, IdentityProvider
-
 from cluster import Cluster
 from ensemble import NeedletailServer
+from identity_provider import AUDIENCE, ISSUER, IdentityProvider
 from ports import free_port
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"

@@ -1,11 +1,11 @@
 """The runbook of docs/security.md, and the settings that must stop a start or cause a warning."""
 
 import pytest
-from certificates import Authority
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
 from broker import eventually, needletail
+from certificates import Authority
 from cluster import Cluster, logged, refused_start
 from coordination import client
 from secured import AUTHORIZER, MODULES, password, sasl_config, scram_login, write_config

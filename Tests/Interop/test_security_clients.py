@@ -18,11 +18,11 @@ from confluent_kafka.admin import (
     ResourcePatternType,
     ResourceType,
 )
-from identity_provider import CLIENT_ID, CLIENT_SECRET
 from kafka.net.sasl.oauth import AbstractTokenProvider
 
 from broker import eventually
 from cluster import logged
+from identity_provider import CLIENT_ID, CLIENT_SECRET
 from secured import SCRAM, TOKEN_SECRET, USERS, SecuredCluster, password, sasl_config
 
 MECHANISMS = ["PLAIN", *SCRAM, "OAUTHBEARER", "certificate"]

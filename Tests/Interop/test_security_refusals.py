@@ -7,9 +7,9 @@ import json
 import struct
 
 import pytest
-from certificates import TLSConnection
 
 from broker import eventually
+from certificates import TLSConnection
 from cluster import logged
 from ensemble import NeedletailServer
 from ports import free_port
