@@ -11,7 +11,7 @@ throughput  confluent-kafka, idempotent with acks=all, 1 KiB records in 16 KiB b
 acls        The same with 100 B records and no fsync: one broker with and without 10,000 unrelated ACLs, half of
             them prefixed, and a second broker without an authorizer.
 handshakes  The p99 of single records that confluent-kafka produces over TLS every 2 ms, with and without
-            500 full handshakes a second. Python's ssl module makes those, in a process of the lowest priority.
+            500 full handshakes a second. Python's ssl module makes those, in processes of the lowest priority.
 idle        The growth of the broker's resident memory per idle TLS connection that has made one request.
 
 The variants alternate. A ratio is the median of the rounds, followed by their range. Run it on an idle machine.
@@ -56,6 +56,7 @@ from ports import free_port
 
 ACLS = 10_000
 HANDSHAKES_PER_SECOND = 500
+HANDSHAKERS = 2
 AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:CN=admin",
@@ -201,13 +202,17 @@ def acls(options: argparse.Namespace) -> None:
 
 def make_handshakes(address: tuple[str, int], parent: Pipe) -> None:
     """Runs until the parent sends a message, and answers with the rate that it reached."""
-    os.nice(19)
+    # Real clients run on other machines, so this one gives way to every other thread at once.
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    # The first choice of Java and of OpenSSL, unless the system prefers a slower curve.
+    context.set_ecdh_curve("X25519")
     parent.send(None)
+    parent.recv()
     start, count = time.monotonic(), 0
     while not parent.poll():
-        time.sleep(max(0.0, start + count / HANDSHAKES_PER_SECOND - time.monotonic()))
+        time.sleep(max(0.0, start + count * HANDSHAKERS / HANDSHAKES_PER_SECOND - time.monotonic()))
         context.wrap_socket(socket.create_connection(address)).close()
         count += 1
     parent.send(count / (time.monotonic() - start))
@@ -230,15 +235,22 @@ def handshakes(options: argparse.Namespace) -> None:
 
         def disturbed() -> float:
             spawn = multiprocessing.get_context("spawn")
-            near, far = spawn.Pipe()
-            process = spawn.Process(target=make_handshakes, args=(server.broker.address, far), daemon=True)
-            process.start()
-            far.close()
-            near.recv()
+            pipes = [spawn.Pipe() for _ in range(HANDSHAKERS)]
+            address = server.broker.address
+            processes = [spawn.Process(target=make_handshakes, args=(address, far), daemon=True) for _, far in pipes]
+            for process in processes:
+                process.start()
+            for near, far in pipes:
+                far.close()
+                near.recv()
+            for near, _ in pipes:
+                near.send(None)
             result = p99()
-            near.send(None)
-            rates.append(near.recv())
-            process.join()
+            for near, _ in pipes:
+                near.send(None)
+            rates.append(sum(near.recv() for near, _ in pipes))
+            for process in processes:
+                process.join()
             return result
 
         p99()  # Connects, and warms up.

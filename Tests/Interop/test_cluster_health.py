@@ -10,7 +10,7 @@ from kafka.errors import KafkaError
 import volumes
 from administration import code, result
 from broker import eventually
-from cluster import SHORT_WAITS, http_get, logged, metric, random_id, refused_start
+from cluster import LATEST_VERSION, SHORT_WAITS, http_get, logged, metric, random_id, refused_start
 from wire import batch
 
 
@@ -102,14 +102,14 @@ def test_a_new_cluster_is_at_the_latest_metadata_version_and_cannot_be_downgrade
     cluster = new_cluster(1).start()
     (server,) = cluster.servers
     shown = json.loads(cluster.tool("cluster", "upgrade", "--finalize", "--json"))
-    assert (shown["finalizedVersion"], shown["latestVersion"], shown["changed"]) == (3, 3, False)
+    assert (shown["finalizedVersion"], shown["latestVersion"], shown["changed"]) == (LATEST_VERSION, LATEST_VERSION, False)
     assert "up to date" in cluster.tool("cluster", "upgrade")
     admin = KafkaAdminClient(bootstrap_servers=server.bootstrap)
-    assert admin.describe_features()["metadata.version"]["supported"] == (1, 3)
+    assert admin.describe_features()["metadata.version"]["supported"] == (1, LATEST_VERSION)
     with pytest.raises(KafkaError, match="cannot be downgraded"):
         admin.update_features({"metadata.version": ("UNSAFE_DOWNGRADE", 1)})
     admin.close()
-    assert cluster.metadata_version() == metric(server, "cluster_metadata_version") == 3
+    assert cluster.metadata_version() == metric(server, "cluster_metadata_version") == LATEST_VERSION
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zookeeper"])
