@@ -102,7 +102,7 @@ def test_a_new_cluster_is_at_the_latest_metadata_version_and_cannot_be_downgrade
     cluster = new_cluster(1).start()
     (server,) = cluster.servers
     shown = json.loads(cluster.tool("cluster", "upgrade", "--finalize", "--json"))
-    assert (shown["finalizedVersion"], shown["latestVersion"], shown["changed"]) == (LATEST_VERSION, LATEST_VERSION, False)
+    assert shown["finalizedVersion"] == shown["latestVersion"] == LATEST_VERSION and shown["changed"] is False
     assert "up to date" in cluster.tool("cluster", "upgrade")
     admin = KafkaAdminClient(bootstrap_servers=server.bootstrap)
     assert admin.describe_features()["metadata.version"]["supported"] == (1, LATEST_VERSION)
