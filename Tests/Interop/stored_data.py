@@ -21,12 +21,14 @@ from administration import result
 from broker import eventually
 from cluster import Cluster, logged, write_snapshot
 from coordination import client
+from secured import AUTHORIZER
 
 ARCHIVES = Path(__file__).with_name("StoredData")
 # Brokers dial the addresses in their metadata log. These ports are below the range of other tests' brokers.
 RECORDED_PORTS = range(11900, 11912)
 # The archives age, so nothing that the test expects may expire.
 NO_EXPIRY = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1}
+WITH_ACLS = {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
 TIMESTAMP = 1_700_000_000_000
 
 
@@ -55,6 +57,30 @@ def znodes_of(hosts: str) -> dict[str, list[Any]]:
             acl = [[entry.perms, *entry.id] for entry in znodes.get_acls(f"/stored/{name}")[0]]
             found[name] = [repr(data), list(stat), acl]
         return found
+
+
+def security_of(cluster: Cluster) -> dict[str, list[Any]]:
+    listings = {kind: cluster.tool(kind, "list", "--json") for kind in ("acl", "user", "quota")}
+    return {kind: [json.loads(line) for line in text.splitlines()] for kind, text in listings.items()}
+
+
+def restart(cluster: Cluster, with_acls: bool) -> None:
+    cluster.stop()
+    for server in cluster.servers:
+        others = {name: value for name, value in server.properties.items() if name not in WITH_ACLS}
+        server.properties = others | (WITH_ACLS if with_acls else {})
+    cluster.start().wait_in_sync()
+
+
+def write_security(cluster: Cluster, name: str) -> None:
+    for user in (name, f"{name}-deleted"):
+        cluster.tool("user", "create", user, "--generate")
+        cluster.tool("acl", "add", "--user", user, "--topic", name, "--prefixed", "--operation", "read")
+        cluster.tool("quota", "set", "--user", user, "--producer-byte-rate", 1000)
+    cluster.tool("acl", "add", "--user", name, "--cluster", "--operation", "alter", "--deny", "--host", "192.0.2.7")
+    cluster.tool("user", "delete", f"{name}-deleted")
+    for kind in ("acl", "quota"):
+        cluster.tool(kind, "remove", "--user", f"{name}-deleted")
 
 
 def write_records(cluster: Cluster, topic: str) -> None:
@@ -140,6 +166,12 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     if not basic:
         compacted = {"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01"}
         configs |= {"transactions": {}, "compacted": compacted}
+    has_security = level >= 4
+    if has_security:
+        restart(cluster, with_acls=True)
+        write_security(cluster, "in-snapshot")
+        # With an authorizer, the request for a snapshot would need credentials.
+        restart(cluster, with_acls=False)
     for topic, config in configs.items():
         cluster.create(topic, config=config)
     write_records(cluster, "trimmed")
@@ -152,8 +184,9 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     result(admin.delete_topics(["deleted"]))
     result(admin.delete_records([TopicPartition("trimmed", 0, 12)]))
     # A second leader epoch, and checkpoint files that are older than the logs.
-    cluster.stop()
-    cluster.start().wait_in_sync()
+    restart(cluster, with_acls=has_security)
+    if has_security:
+        write_security(cluster, "in-log")
     write_records(cluster, "records")
     tables = {}
     if not basic:
@@ -171,6 +204,7 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         "tables": tables,
         "offsets": {} if basic else {"readers": 7, "in-transaction": 2},
         "znodes": znodes_of(cluster.hosts),
+        "security": security_of(cluster) if has_security else None,
     }
 
 

@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from administration import result
 from broker import eventually, needletail
 from cluster import LATEST_VERSION
-from stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, records_of, table_of, znodes_of
+from stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, WITH_ACLS, records_of, security_of, table_of, znodes_of
 
 STORED = sorted(ARCHIVES.glob("*.tar.xz"))
 
@@ -42,10 +42,13 @@ def check(cluster, manifest):
         assert cluster.committed(group, "records") == expected
     for server in cluster.servers:
         assert znodes_of(server.zookeeper) == manifest["znodes"]
+    if manifest.get("security"):
+        assert security_of(cluster) == manifest["security"]
 
 
 def test_every_released_format_is_stored():
-    assert {archive.name.split("-")[0] for archive in STORED} >= {"f3186a8", "719c83e", "f61c61a", "02d5bda"}
+    released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5"}
+    assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
 @pytest.mark.parametrize("archive", sorted(ARCHIVES.rglob("*.tar.xz")), ids=lambda archive: archive.name)
@@ -60,7 +63,7 @@ def test_stored_data_dumps_without_a_problem(archive, tmp_path):
 def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cluster, archive):
     with tarfile.open(archive) as tar:
         manifest = json.load(tar.extractfile("manifest.json"))
-        cluster = new_cluster(manifest["brokers"], NO_EXPIRY)
+        cluster = new_cluster(manifest["brokers"], NO_EXPIRY | (WITH_ACLS if manifest.get("security") else {}))
         tar.extractall(cluster.directory)
     cluster.formatted = True
     cluster.start().wait_in_sync()
