@@ -56,7 +56,8 @@ class SecuredCluster(Cluster):
         users = " ".join(f'user_{user}="{password(user)}"' for user in USERS)
         properties = {
             "listener.security.protocol.map": (
-                "CLIENT:SASL_SSL,INTERNAL:SASL_SSL,CONTROLLER:SASL_SSL,MTLS:SSL,CLEAR:SASL_PLAINTEXT,UNSIGNED:SASL_SSL"
+                "CLIENT:SASL_SSL,INTERNAL:SASL_SSL,CONTROLLER:SASL_SSL,MTLS:SSL,CLEAR:SASL_PLAINTEXT,UNSIGNED:SASL_SSL,"
+                "ZOOKEEPER:SSL"
             ),
             "inter.broker.listener.name": "INTERNAL",
             "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
@@ -64,6 +65,7 @@ class SecuredCluster(Cluster):
             "sasl.enabled.mechanisms": "SCRAM-SHA-512",
             "listener.name.unsigned.sasl.enabled.mechanisms": "OAUTHBEARER",
             "listener.name.unsigned.oauthbearer.sasl.jaas.config": OAUTH_LOGIN,
+            "listener.name.zookeeper.ssl.client.auth": "required",
             "listener.name.mtls.ssl.client.auth": "required",
             "listener.name.mtls.ssl.principal.mapping.rules": "RULE:^CN=([^,]*).*$/$1/L",
             "authorizer.class.name": AUTHORIZER,

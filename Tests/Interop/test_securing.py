@@ -8,7 +8,7 @@ from broker import eventually, needletail
 from certificates import Authority
 from cluster import Cluster, logged, refused_start
 from coordination import client
-from secured import AUTHORIZER, MODULES, password, sasl_config, scram_login, write_config
+from secured import AUTHORIZER, MODULES, SecuredCluster, password, sasl_config, scram_login, write_config
 from wire import METADATA, Connection, metadata_body
 from workload import Workload
 
@@ -70,6 +70,28 @@ def test_a_plaintext_cluster_is_secured_by_two_rolling_restarts(new_cluster, tmp
     cluster.wait_in_sync()
     with pytest.raises(KafkaException):
         AdminClient(Cluster.client_config(cluster)).list_topics(timeout=1)
+
+
+def test_brokers_move_to_another_user(tmp_path):
+    cluster = SecuredCluster(tmp_path, {"super.users": "User:node;User:node2;User:admin"})
+    try:
+        cluster.start().create("t")
+        (tmp_path / "password").write_text(password("node2"))
+        cluster.tool("user", "create", "node2", "--password-file", tmp_path / "password")
+        for server in cluster.servers:
+            server.properties |= {
+                n: scram_login("node2") for n, v in server.properties.items() if v == scram_login("node")
+            }
+            assert server.stop(30) == 0
+            server.start(40)
+            cluster.wait_ready()
+        cluster.tool("user", "delete", "node")
+        cluster.crash()
+        cluster.start().wait_in_sync()
+        cluster.write("t", {0: [b"after"]})
+    finally:
+        print(cluster.tail())
+        cluster.shut_down()
 
 
 PLAIN = {

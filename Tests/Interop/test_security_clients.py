@@ -19,9 +19,12 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 from kafka.net.sasl.oauth import AbstractTokenProvider
+from kazoo.exceptions import NoAuthError
+from kazoo.security import make_acl
 
 from broker import eventually
 from cluster import logged
+from coordination import client
 from identity_provider import CLIENT_ID, CLIENT_SECRET
 from secured import SCRAM, TOKEN_SECRET, USERS, SecuredCluster, password, sasl_config
 
@@ -184,6 +187,20 @@ def test_kcat(cluster, topic, mechanism):
         assert done.returncode == 0, done.stderr
     done = kcat(config | {"fetch.wait.max.ms": 20}, "-C", "-e", "-q", "-t", topic)
     assert sorted(done.stdout.split()) == [b"0", b"1", b"2"], done.stderr
+
+
+def test_kazoo_with_a_certificate(cluster):
+    def kazoo(server, identity):
+        files = {"certfile": str(identity.certificate), "keyfile": str(identity.key)}
+        return client(server.zookeeper, use_ssl=True, ca=str(cluster.authority.certificate), **files)
+
+    other = cluster.authority.issue("other")
+    for server in cluster.servers:
+        with kazoo(server, cluster.alice) as owner, kazoo(server, other) as stranger:
+            path = owner.create("/private-", b"a", acl=[make_acl("auth", "", all=True)], sequence=True)
+            assert owner.set(path, b"b").version == 1
+            with pytest.raises(NoAuthError):
+                stranger.set(path, b"c")
 
 
 def test_a_client_and_the_brokers_reauthenticate_without_reconnecting(cluster, topic):

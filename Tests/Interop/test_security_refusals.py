@@ -4,7 +4,9 @@ import base64
 import hashlib
 import hmac
 import json
+import random
 import struct
+from contextlib import ExitStack
 
 import pytest
 
@@ -194,6 +196,18 @@ def test_a_user_who_is_not_a_broker_cannot_join_the_quorum(cluster):
         with pytest.raises(OSError):
             connection.read(4)
     expect_log(cluster, "audit=denial", "listener=CONTROLLER", "principal=User:mallory")
+
+
+def test_random_sasl_frames_on_the_controller_port(cluster):
+    chance = random.Random(1)
+    starts = [b"", b"\x00", b"\x01", b"\x01\x05PLAIN", b"\x01\x0dSCRAM-SHA-512", b"\x01\x0dSCRAM-SHA-512n,,n=node,r=x"]
+    with ExitStack() as stack:
+        connections = [stack.enter_context(controller(cluster)) for _ in range(30)]
+        for connection in connections:
+            frames = [b"\x05" + chance.choice(starts) + chance.randbytes(chance.randrange(8)) for _ in range(2)]
+            connection.send(b"".join(struct.pack(">i", len(body)) + body for body in [*frames, hello(cluster)]))
+        assert all(connection.is_closed_within(10) for connection in connections)
+    cluster.wait_ready()
 
 
 def test_plaintext_on_a_tls_port(cluster):
