@@ -131,12 +131,14 @@ class Scene:
     def write(self, user, topic, value=b"x"):
         """The error codes of one record for each partition."""
         errors = []
-        producer = Producer(self.config(user, {"enable.idempotence": False, "message.timeout.ms": 15000}))
-        for partition in range(3):
+        # After a denial, librdkafka drops the topic's other partitions and fails their records with _DESTROY.
+        config = self.config(user, {"enable.idempotence": False, "message.timeout.ms": 15000})
+        producers = [Producer(config) for _ in range(3)]
+        for partition, producer in enumerate(producers):
             producer.produce(
                 topic, value, partition=partition, on_delivery=lambda e, _: errors.append(e.code() if e else 0)
             )
-        assert producer.flush(20) == 0
+        assert [producer.flush(20) for producer in producers] == [0] * 3
         return errors
 
 

@@ -8,6 +8,7 @@ import ssl
 import struct
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 from aiokafka import AIOKafkaProducer
@@ -175,6 +176,9 @@ def test_a_request_that_arrives_with_the_closing_alert_is_answered(server):
         expected = connection.ask(wire.API_VERSIONS, 0)
         server.pause()
         try:
+            # The signal stops the threads one by one.
+            threads = list(Path(f"/proc/{server.process.pid}/task").glob("*/status"))
+            eventually(lambda: all("T (stopped)" in status.read_text() for status in threads), what="a stopped broker")
             connection.send(wire.frame(wire.API_VERSIONS, 0))
             connection.socket.setblocking(False)
             with pytest.raises(ssl.SSLWantReadError):

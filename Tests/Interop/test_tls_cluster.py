@@ -42,7 +42,7 @@ def test_records_are_replicated_and_survive_the_loss_of_a_broker(cluster):
     cluster.crash(cluster.servers[0])
     cluster.write("events", after)
     cluster.start().wait_in_sync()
-    assert metric(cluster.servers[0], "broker_copied_bytes_total") > 3 * 4 * 600_000
+    eventually(lambda: metric(cluster.servers[0], "broker_copied_bytes_total") > 3 * 4 * 600_000, what="the counter")
     assert cluster.values("events") == {partition: before[partition] + after[partition] for partition in range(3)}
 
 
