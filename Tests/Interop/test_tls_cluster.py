@@ -6,7 +6,7 @@ import pytest
 
 from broker import eventually
 from certificates import Authority
-from cluster import Cluster, logged, metric
+from cluster import Cluster, logged
 
 
 class SecuredCluster(Cluster):
@@ -42,7 +42,9 @@ def test_records_are_replicated_and_survive_the_loss_of_a_broker(cluster):
     cluster.crash(cluster.servers[0])
     cluster.write("events", after)
     cluster.start().wait_in_sync()
-    eventually(lambda: metric(cluster.servers[0], "broker_copied_bytes_total") > 3 * 4 * 600_000, what="the counter")
+    for partition in range(3):
+        segments = cluster.servers[0].partition_directory("events", partition).glob("*.log")
+        assert any(after[partition][-1] in segment.read_bytes() for segment in segments)
     assert cluster.values("events") == {partition: before[partition] + after[partition] for partition in range(3)}
 
 
