@@ -4,7 +4,7 @@ import Ports
 ///
 /// Descriptors are a cache, since a broker has more files than a process may have open: when all places are
 /// taken, the clock algorithm closes one not used lately, clean before dirty ones. A slot is pinned while a
-/// call uses its descriptor; a pinned one is never closed under it. Guarded by its disk's lock.
+/// call uses its descriptor; a pinned one is never closed under it. Guarded by its disk's lock, except for `pins`.
 struct FileTable {
     /// A directory by its path, so that renaming it costs nothing per file below.
     final class Folder {
@@ -18,12 +18,8 @@ struct FileTable {
         var generation = 0
         var folder: Folder?  // nil: the slot is free, or forgotten while pinned.
         var name = ""
-        var descriptor: Int32 = -1
         var ringIndex: Int32 = -1  // Its place in `ring`, when it holds a descriptor.
-        var pins: Int32 = 0
         var next: Int32?
-        var wasUsed = false
-        var isDirty = false
     }
 
     enum Pinned {
@@ -34,6 +30,7 @@ struct FileTable {
     }
 
     let descriptorsMax: Int
+    private let pins: DescriptorPins
     private var slots: ContiguousArray<Slot> = []
     private var free: [Int32] = []
     private var ring: ContiguousArray<Int32> = []
@@ -41,19 +38,24 @@ struct FileTable {
     private var folders: [String: Folder] = [:]
     private var nestedFolders = 0
 
-    init(descriptorsMax: Int) { self.descriptorsMax = max(8, descriptorsMax) }
+    init(descriptorsMax: Int, pins: DescriptorPins = DescriptorPins()) {
+        self.descriptorsMax = max(8, descriptorsMax)
+        self.pins = pins
+    }
 
     var descriptorCount: Int { ring.count }
     /// A call uses a descriptor just now.
-    var isInUse: Bool { slots.contains { $0.pins > 0 } }
+    var isInUse: Bool { pins.isAnyPinned }
 
     // MARK: - Use
 
     mutating func pin(_ file: FileID) -> Pinned {
         guard let index = index(of: file) else { return .unknown }
-        slots[index].pins += 1
-        slots[index].wasUsed = true
-        let descriptor = slots[index].descriptor
+        let descriptor = pins.withEntry(at: index) { entry in
+            entry.pins += 1
+            entry.wasUsed = true
+            return entry.descriptor
+        }
         return descriptor >= 0 ? .open(descriptor) : .path(path(of: index))
     }
 
@@ -63,9 +65,9 @@ struct FileTable {
     mutating func adopt(_ descriptor: Int32, path: String, for file: FileID, surplus: inout [Int32]) -> Int32?
     {
         let index = file.slot
-        if slots[index].descriptor >= 0 {
+        if case let held = pins.withEntry(at: index, { $0.descriptor }), held >= 0 {
             surplus.append(descriptor)
-            return slots[index].descriptor
+            return held
         }
         guard slots[index].folder != nil, self.path(of: index) == path else {
             surplus.append(descriptor)
@@ -75,15 +77,9 @@ struct FileTable {
         return descriptor
     }
 
-    /// Ends one `pin`.
-    /// - Returns: a descriptor to close, when the file was forgotten meanwhile.
-    mutating func unpin(_ file: FileID, wrote: Bool = false, synced: Bool = false) -> Int32? {
-        let index = file.slot
-        slots[index].pins -= 1
-        if wrote { slots[index].isDirty = true }
-        if synced { slots[index].isDirty = false }
-        return slots[index].folder == nil && slots[index].pins == 0 ? recycle(index) : nil
-    }
+    /// Frees the slot of a forgotten file after its last pin has ended.
+    /// - Returns: a descriptor to close.
+    mutating func recycle(_ file: FileID) -> Int32? { recycle(file.slot) }
 
     // MARK: - Names
 
@@ -95,11 +91,14 @@ struct FileTable {
         } else {
             index = slots.count
             slots.append(Slot())
+            pins.add(slot: index)
         }
         slots[index].generation += 1
+        let file = FileID(slots[index].generation << 32 | index)
+        pins.withEntry(at: index) { $0.file = file }
         place(index, at: path)
         hold(descriptor, at: index, surplus: &surplus)
-        return FileID(slots[index].generation << 32 | index)
+        return file
     }
 
     func path(of file: FileID) -> String? { index(of: file).map { path(of: $0) } }
@@ -195,22 +194,27 @@ struct FileTable {
 
     private mutating func forget(_ index: Int) -> Int32? {
         displace(index)
-        return slots[index].pins == 0 ? recycle(index) : nil
+        let isPinned = pins.withEntry(at: index) { entry in
+            entry.file = nil
+            return entry.pins > 0
+        }
+        return isPinned ? nil : recycle(index)
     }
 
     private mutating func recycle(_ index: Int) -> Int32? {
-        let descriptor = slots[index].descriptor
+        let descriptor = pins.withEntry(at: index) { entry in
+            defer { entry = DescriptorPins.Entry() }
+            return entry.descriptor
+        }
         if descriptor >= 0 { release(index) }
         slots[index].name = ""
-        slots[index].isDirty = false
         free.append(Int32(index))
         return descriptor >= 0 ? descriptor : nil
     }
 
     private mutating func hold(_ descriptor: Int32, at index: Int, surplus: inout [Int32]) {
         if ring.count >= descriptorsMax, let evicted = evict() { surplus.append(evicted) }
-        slots[index].descriptor = descriptor
-        slots[index].wasUsed = true
+        pins.withEntry(at: index) { ($0.descriptor, $0.wasUsed) = (descriptor, true) }
         slots[index].ringIndex = Int32(ring.count)
         ring.append(Int32(index))
     }
@@ -222,7 +226,6 @@ struct FileTable {
             ring[place] = last
             slots[Int(last)].ringIndex = Int32(place)
         }
-        slots[index].descriptor = -1
         slots[index].ringIndex = -1
     }
 
@@ -233,15 +236,18 @@ struct FileTable {
         for step in 0..<(2 * ring.count + 16) {
             if hand >= ring.count { hand = 0 }
             let index = Int(ring[hand])
-            let spared = slots[index].pins > 0 || slots[index].wasUsed || (slots[index].isDirty && step < 16)
-            slots[index].wasUsed = false
-            if spared {
-                hand += 1
-                continue
+            let descriptor = pins.withEntry(at: index) { entry -> Int32? in
+                let isSpared = entry.pins > 0 || entry.wasUsed || (entry.isDirty && step < 16)
+                entry.wasUsed = false
+                if isSpared { return nil }
+                defer { entry.descriptor = -1 }
+                return entry.descriptor
             }
-            let descriptor = slots[index].descriptor
-            release(index)
-            return descriptor
+            if let descriptor {
+                release(index)
+                return descriptor
+            }
+            hand += 1
         }
         return nil  // All are in use at this very moment: one too many for a moment.
     }
@@ -257,9 +263,4 @@ struct FileTable {
         guard let slash = path.utf8.lastIndex(of: UInt8(ascii: "/")) else { return ("", path) }
         return (String(path[..<slash]), String(path[path.index(after: slash)...]))
     }
-}
-
-extension FileID {
-    /// A file's id is its slot and the slot's generation, so that an id is never given twice.
-    fileprivate var slot: Int { value & 0xFFFF_FFFF }
 }

@@ -12,6 +12,7 @@ package final class PosixDisk: Disk {
     private let lock: Mutex<DirectoryLock?>
     private let rootDescriptor: Int32
     private let files: Mutex<FileTable>
+    private let pins = DescriptorPins()
     private let offline = OfflineLatch()
     private let directDescriptors = DirectDescriptors()
     package let isSyncAllReliable: Bool
@@ -29,7 +30,7 @@ package final class PosixDisk: Disk {
         lock = Mutex(try DirectoryLock(directory: path))
         rootDescriptor = nt_open_directory(path)
         guard rootDescriptor >= 0 else { throw Self.error("open", path) }
-        files = Mutex(FileTable(descriptorsMax: descriptorsMax))
+        files = Mutex(FileTable(descriptorsMax: descriptorsMax, pins: pins))
     }
 
     deinit {
@@ -231,17 +232,19 @@ package final class PosixDisk: Disk {
         try checkOnline(operation, "")
         let descriptor = try pin(file, operation)
         var isDone = false
-        defer {
-            if let stale = files.withLock({ $0.unpin(file, wrote: writes, synced: syncs && isDone) }) {
-                Glibc.close(stale)
-            }
-        }
+        defer { unpin(file, wrote: writes, synced: syncs && isDone) }
         let result = try body(descriptor)
         isDone = true
         return result
     }
 
+    private func unpin(_ file: FileID, wrote: Bool = false, synced: Bool = false) {
+        guard pins.unpin(file, wrote: wrote, synced: synced), let stale = files.withLock({ $0.recycle(file) }) else { return }
+        Glibc.close(stale)
+    }
+
     private func pin(_ file: FileID, _ operation: String) throws(DiskError) -> Int32 {
+        if let descriptor = pins.pinIfOpen(file) { return descriptor }
         switch files.withLock({ $0.pin(file) }) {
         case .open(let descriptor): return descriptor
         case .unknown: throw DiskError(.notFound, operation, name, detail: "the file was closed or removed")
@@ -256,7 +259,7 @@ package final class PosixDisk: Disk {
                         path = current
                         continue
                     }
-                    if let stale = files.withLock({ $0.unpin(file) }) { Glibc.close(stale) }
+                    unpin(file)
                     throw error
                 }
                 var surplus: [Int32] = []
@@ -266,7 +269,7 @@ package final class PosixDisk: Disk {
                 for extra in surplus { Glibc.close(extra) }
                 if let kept { return kept }
                 guard let current else {
-                    if let stale = files.withLock({ $0.unpin(file) }) { Glibc.close(stale) }
+                    unpin(file)
                     throw DiskError(.notFound, operation, path, detail: "the file was closed or removed")
                 }
                 path = current
