@@ -22,7 +22,7 @@ from broker import Broker, binary, eventually, free_port, needletail
 MODULES = "org.apache.kafka.common.security."
 # Far above the test's own time limit: a command that retries instead of failing makes the test fail.
 PATIENT = ("--request-timeout", "600000")
-OFFLINE = {"start", "dev", "format", "cluster recover", "log dump"}
+OFFLINE = {"start", "dev", "format", "cluster recover", "log dump", "bench disk"}
 
 
 def succeeds(*arguments, **options) -> str:
@@ -155,6 +155,14 @@ def config(tmp_path):
 
 
 # --- --command-config
+
+
+def test_bench_compare_gives_each_side_its_own_credentials(dev: SecureDev, broker: Broker, topic: str) -> None:
+    sides = ("--a", broker.bootstrap, "--b", dev.ready["kafka"], "--b-command-config", dev.admin)
+    options = ("--rounds", "1", "--warmup-rounds", "0", "--no-sync", "--json", "-")
+    workload = ("--", "--create-topic", "--delete-topic", "--topic", topic, "--records", "10")
+    runs = objects(succeeds("bench", "compare", *sides, *options, *workload))[0]["runs"]
+    assert [run["result"]["options"]["securityProtocol"] for run in runs] == ["PLAINTEXT", "SASL_SSL"]
 
 
 def leaves(command, path=()):

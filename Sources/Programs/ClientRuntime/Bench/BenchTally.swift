@@ -29,7 +29,7 @@ package struct BenchTally {
         Double(latency.valueAtPercentile(percentile)) / 1000
     }
 
-    mutating func took(_ nanoseconds: Int64, count: Int = 1) {
+    package mutating func took(_ nanoseconds: Int64, count: Int = 1) {
         let value = UInt64(min(max(1, nanoseconds / 1_000), 3_599_000_000))
         if count > 0 { latency.record(value, count: UInt64(count)) }
     }

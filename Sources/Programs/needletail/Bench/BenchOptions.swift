@@ -157,7 +157,7 @@ struct BenchReporting: ParsableArguments {
     @Option(help: "A label for this run in the JSON result.") var label: String?
 
     /// - Parameter path: a file, or - for standard output.
-    func write(_ result: JSON, to path: String) throws {
+    static func write(_ result: JSON, to path: String) throws {
         let line = Array("\(result)\n".utf8)
         if path == "-" {
             writeAll(1, line)

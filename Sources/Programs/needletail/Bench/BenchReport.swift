@@ -14,7 +14,7 @@ extension BenchRun {
     /// - Throws: `ExitCode` 1 when anything failed, after all was printed.
     func report(options: [(String, JSON)]) throws {
         if let path = reporting.json {
-            try reporting.write(json(options), to: path)
+            try BenchReporting.write(json(options), to: path)
         }
         if reporting.json != "-" { printTable(table) }
         for (error, count) in final.errors.sorted(by: { $0.key < $1.key }) {

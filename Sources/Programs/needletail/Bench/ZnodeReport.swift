@@ -10,7 +10,7 @@ extension ZnodeRun {
 
     /// - Throws: `ExitCode` 1 when anything failed, after all was printed.
     func report(options: Described) throws {
-        if let path = command.reporting.json { try command.reporting.write(json(options), to: path) }
+        if let path = command.reporting.json { try BenchReporting.write(json(options), to: path) }
         if command.reporting.json != "-" { printTable(table) }
         for tally in final {
             for (error, count) in tally.errors.sorted(by: { $0.key < $1.key }) {
