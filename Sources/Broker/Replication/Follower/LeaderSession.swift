@@ -48,6 +48,8 @@ final class LeaderSession {
     private var replicaEpoch: Int64 = -1
     /// It stands in the loop's list of sessions that may have something to ask.
     var isQueued = false
+    /// Nothing is requested until the leader responds to an empty request.
+    var isProbing = false
 
     init(leader: BrokerID, catchesUp: Bool = false) {
         self.leader = leader
@@ -102,7 +104,7 @@ final class LeaderSession {
         // The leader counts on this very process: all is told anew.
         if replicaEpoch != self.replicaEpoch { begin() }
         self.replicaEpoch = replicaEpoch
-        if isIdle { return nil }
+        if isIdle || isProbing { return nil }
         if underWay > 0, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
         if epoch == 0 {
             forgotten = []

@@ -23,6 +23,11 @@ package final class ReplicaFetcher: PartitionObserver {
     private static let fullDiskRetryMs: Int64 = 2000
     /// A throttled replica may join the ISR at any time, and must then fetch at once.
     private static let throttleCheckMs: Int64 = 100
+    /// A session's first request names all its partitions. Above this many, it is not rebuilt for every failed attempt.
+    private static let probeAbove: Int = 256
+    /// Limits the retries while a leader is still creating a large topic.
+    private static let unknownTopicRetriesPerMs: Int = 4
+    private static let unknownTopicRetryMaxMs: Int64 = 1000
 
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
@@ -131,16 +136,39 @@ package final class ReplicaFetcher: PartitionObserver {
                 [("leader", "\(session.leader)"), ("reason", "\(error)")])
             return requestFailed(number, session, "\(error)")
         }
+        let unknownTopicPauseMs = min(
+            Self.retryMs + Int64(parts.count { $0.error == .unknownTopicId } / Self.unknownTopicRetriesPerMs), Self.unknownTopicRetryMaxMs)
         for part in parts {
             let key = TopicIDPartition(topic: part.topicID, partition: part.index)
             guard let replica = session.copy(key, answeredBy: number) else { continue }
+            if part.error == .unknownTopicId {
+                pause(replica, session, "UNKNOWN_TOPIC_ID", forMs: unknownTopicPauseMs)
+                continue
+            }
             apply(part, UnsafeRawBufferPointer(rebasing: response.frame[part.records]), to: replica, session)
         }
     }
 
     private func requestFailed(_ number: Int, _ session: LeaderSession, _ reason: String) {
         noteStall(of: session, reason)
-        if !session.answered(number, .networkException, sessionID: 0) { enqueue(session) }
+        if session.answered(number, .networkException, sessionID: 0) || session.isProbing { return }
+        probeIfLarge(session)
+    }
+
+    private func probeIfLarge(_ session: LeaderSession) {
+        session.isProbing = session.copies.count > Self.probeAbove
+        guard session.isProbing else { return enqueue(session) }
+        let call = ReplicaFetchCall(
+            replica: loop.nodeID, replicaEpoch: -1, sessionID: 0, sessionEpoch: -1, entries: [], forgotten: [],
+            limits: ReplicaFetchCall.Limits(waitMs: 0))
+        peers.send(call, to: session.leader, for: session.catchesUp ? .catchUp : .replication) { [unowned self] result in
+            if case .failure(let failure) = result {
+                noteStall(of: session, failure.reason)
+                return probeIfLarge(session)
+            }
+            session.isProbing = false
+            enqueue(session)
+        }
     }
 
     private func apply(
@@ -242,13 +270,15 @@ package final class ReplicaFetcher: PartitionObserver {
     }
 
     /// The leader may not know yet that it leads, or the local disk may be full.
-    private func pause(_ replica: LeaderSession.Copy, _ session: LeaderSession, _ reason: String) {
+    private func pause(
+        _ replica: LeaderSession.Copy, _ session: LeaderSession, _ reason: String, forMs: Int64 = retryMs
+    ) {
         let partition = replica.partition
         session.hold(partition.key)
         noteStall(of: partition, session, reason)
         loop.turn.log(
             .debug, "Paused replication of a partition.", partition.id.logFields + [("reason", reason)])
-        let pauseMs = isFull(partition.disk) ? Self.fullDiskRetryMs : Self.retryMs
+        let pauseMs = isFull(partition.disk) ? Self.fullDiskRetryMs : forMs
         resume(partition, replica.leaderEpoch, at: loop.now.adding(milliseconds: pauseMs))
     }
 
