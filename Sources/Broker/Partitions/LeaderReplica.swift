@@ -53,6 +53,8 @@ package struct LeaderReplica: Sendable {
         case refused(at: Instant)
         /// Who has been behind for longer than `lagMaxMs` is not in sync (`replica.lag.time.max.ms`).
         case looked(at: Instant, lagMaxMs: Int64)
+        /// These brokers are fenced, so their last reports do not qualify them for the ISR.
+        case fenced([BrokerID])
         /// The log begins later now (DeleteRecords, retention).
         case startMoved(to: Offset)
     }
@@ -133,6 +135,9 @@ package struct LeaderReplica: Sendable {
         case .looked(let now, let lagMaxMs):
             for i in followers.indices { followers[i].pace.expire(at: now) }
             return looked(at: now, lagMaxMs) + advanceHighWatermark()
+        case .fenced(let ids):
+            for i in followers.indices where ids.contains(followers[i].id) { followers[i].report.isBrokerActive = false }
+            return []
         case .startMoved(let start):
             startOffset = start
             if start > highWatermark {
@@ -191,7 +196,7 @@ package struct LeaderReplica: Sendable {
             return propose(followers.filter { $0.standing == .inSync && !late.contains($0.id) })
         }
         // One that has caught up and has nothing new to report would not be heard again.
-        let coming = followers.indices.filter { followers[$0].standing == .out && joins(followers[$0]) }
+        let coming = followers.indices.filter { followers[$0].standing == .out && followers[$0].report.isBrokerActive && joins(followers[$0]) }
         if late.isEmpty && coming.isEmpty || !mayPropose(at: now) { return [] }
         for i in coming { followers[i].standing = .joining }
         return propose(followers.filter { $0.standing != .out && !late.contains($0.id) })
@@ -211,7 +216,7 @@ package struct LeaderReplica: Sendable {
     private func isLagging(_ follower: Follower) -> Bool { position(of: follower) < endOffset }
 
     /// One that is in sync lacks records, or one that has them all is not: it is to be looked at again, since time alone may change that.
-    package var isUnsettled: Bool { followers.contains { $0.standing == .inSync ? isLagging($0) : joins($0) || $0.pace.isAwaited } }
+    package var isUnsettled: Bool { followers.contains { $0.standing == .inSync ? isLagging($0) : $0.report.isBrokerActive && joins($0) || $0.pace.isAwaited } }
 
     /// How many records the slowest follower lacks.
     package var lagMax: Int64 { followers.map { max(0, endOffset - $0.report.end) }.max() ?? 0 }

@@ -42,8 +42,9 @@ extension Partition {
 
     /// Looks whether a replica has been behind for too long.
     /// - Returns: who should be in sync now, if that changes; whether time alone may change it later; and the loops to wake.
-    package func lookForLaggards(at now: Instant, lagMaxMs: Int64) -> (proposal: PartitionProposal?, isDueAgain: Bool, wake: UInt64) {
+    package func lookForLaggards(at now: Instant, lagMaxMs: Int64, fenced: [BrokerID] = []) -> (proposal: PartitionProposal?, isDueAgain: Bool, wake: UInt64) {
         standing.withLock { standing in
+            if !fenced.isEmpty { _ = standing.step(.fenced(fenced)) }
             guard standing.isUnsettled else { return (nil, false, 0) }
             let wake = standing.step(.looked(at: now, lagMaxMs: lagMaxMs))
             return (standing.takeProposal(key), true, wake)

@@ -32,6 +32,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private let now: Timestamp
     private let instant: Instant
     private let lagMaxMs: Int64
+    private let fenced: [BrokerID]
     private var visited = 0
     private var cuts: UInt64 = 0
 
@@ -49,7 +50,8 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private static let stepVisits = 64
 
     /// - Parameter checkpoints: nil: the directory is offline.
-    init(_ order: Order, _ checkpoints: Checkpoints?, lagMaxMs: Int64, now: Moment) {
+    init(_ order: Order, _ checkpoints: Checkpoints?, lagMaxMs: Int64, fenced: [BrokerID] = [], now: Moment) {
+        self.fenced = fenced
         self.order = order
         self.checkpoints = checkpoints
         self.now = now.timestamp
@@ -146,7 +148,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
             LogSight(log, highWatermark: highWatermark, isDurable: isDurable, now: time)
         }
         sights.append((partition, sight))
-        let (proposal, isDueAgain, wake) = partition.lookForLaggards(at: instant, lagMaxMs: lagMaxMs)
+        let (proposal, isDueAgain, wake) = partition.lookForLaggards(at: instant, lagMaxMs: lagMaxMs, fenced: fenced)
         if let proposal { proposals.append(proposal) }
         if wake != 0 { advanced.append((partition, wake)) }
         // Its high watermark may move without a word.
