@@ -146,6 +146,26 @@ package final class Partition: Sendable {
     package var isLed: Bool { standing.withLock { $0.role == .leader } }
     /// Nil while this broker does not lead it.
     package var epochLed: LeaderEpoch? { standing.withLock { $0.role == .leader ? $0.leaderEpoch : nil } }
+    package struct Leadership: Equatable, Sendable {
+        /// `.none` unless this replica follows a leader.
+        package let followed: BrokerID
+        package let epoch: LeaderEpoch
+        package let isLed: Bool
+
+        package var epochLed: LeaderEpoch? { isLed ? epoch : nil }
+    }
+
+    /// Cheaper than `place`, which reads the log.
+    package var leadership: Leadership {
+        standing.withLock { standing in
+            switch standing.role {
+            case .leader: Leadership(followed: .none, epoch: standing.leaderEpoch, isLed: true)
+            case .follower(let leader): Leadership(followed: leader, epoch: standing.leaderEpoch, isLed: false)
+            case .offline: Leadership(followed: .none, epoch: standing.leaderEpoch, isLed: false)
+            }
+        }
+    }
+
     /// Nil when it is offline.
     package var reader: LogReader? { standing.withLock { $0.reader } }
     package var offlineReason: String? { standing.withLock { $0.offlineReason } }
