@@ -33,4 +33,24 @@ struct FileTableTests {
             try #require(model.allSatisfy { table.path(of: $0.file) == $0.path })
         }
     }
+
+    @Test func `a descriptor that is pinned without the table is neither evicted nor closed`() {
+        let pins = DescriptorPins()
+        var table = FileTable(descriptorsMax: 8, pins: pins)
+        var surplus: [Int32] = []
+        let file = table.insert(path: "a/x", descriptor: 7, surplus: &surplus)
+        #expect(pins.pinIfOpen(file) == 7)
+        #expect(table.evict() == nil)
+        #expect(table.forget(file) == nil)
+        #expect(pins.pinIfOpen(file) == nil)
+        #expect(pins.unpin(file, wrote: false, synced: false))
+        #expect(table.recycle(file) == 7)
+
+        let next = table.insert(path: "a/y", descriptor: 9, surplus: &surplus)
+        #expect(
+            next.slot == file.slot && pins.pinIfOpen(file) == nil,
+            "an old id does not reach the slot's new file")
+        #expect(table.evict() == 9)
+        #expect(pins.pinIfOpen(next) == nil)
+    }
 }

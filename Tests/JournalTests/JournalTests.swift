@@ -111,6 +111,52 @@ struct JournalTests {
         #expect(bench.journal.ended(writes[2].ticket) == (3, 4))
     }
 
+    @Test func `space that was reserved before the buffer grew is still written`() {
+        let buffer = JournalBuffer()
+        let spaces = [1000, 100_000, 500_000].map(buffer.reserve)
+        for (index, space) in spaces.enumerated().reversed() {
+            #expect(!buffer.isFilled)
+            space.initializeMemory(as: UInt8.self, repeating: UInt8(index + 1))
+            buffer.endReservation()
+        }
+        #expect(buffer.isFilled)
+        let bytes = buffer.finish(number: 1, entriesBefore: 0, id: id, fileSize: 0).dropFirst(JournalFormat.writeHeaderBytes)
+        let expected = spaces.enumerated().flatMap { [UInt8](repeating: UInt8($0.offset + 1), count: $0.element.count) }
+        #expect(withExtendedLifetime(buffer) { Array(bytes.prefix(expected.count)) == expected })
+    }
+
+    @Test func `appends from several threads are all written, whole and in each thread's order`() async throws {
+        let bench = try Bench(bytesMax: 64 << 20)
+        try bench.grow()
+        try await withThrowingTaskGroup { group in
+            for thread in 0..<4 as Range<Int64> {
+                group.addTask {
+                    for index in 0..<60 as Range<Int64> {
+                        #expect(bench.append(1000 * thread + index, bytes: Int(index) * 1000) != nil)
+                        try bench.write()
+                    }
+                }
+            }
+            try await group.waitForAll()
+        }
+        #expect(bench.journal.nextWrite() == nil)
+        let offsets = try bench.read().offsets
+        for thread in 0..<4 as Range<Int64> {
+            #expect(offsets.filter { $0 / 1000 == thread } == Array(1000 * thread..<1000 * thread + 60))
+        }
+    }
+
+    @Test func `the file grows by little more than it holds`() throws {
+        let bench = try Bench(bytesMax: 256 << 20)
+        try bench.grow()
+        let before = try bench.disk.sizeOf(path)
+        for offset in 0..<8 {
+            _ = bench.append(Int64(offset), bytes: 1 << 20)
+            try bench.write()
+        }
+        #expect((8 << 20...12 << 20).contains(try bench.disk.sizeOf(path) - before))
+    }
+
     @Test func `it is gone round, and never over what is needed`() throws {
         let bench = try Bench()
         var offset: Int64 = 0

@@ -12,6 +12,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#ifndef IORING_SETUP_COOP_TASKRUN
+#define IORING_SETUP_COOP_TASKRUN (1U << 8)
+#endif
+
 struct nt_ring {
     int fd;
     unsigned entries;
@@ -32,11 +36,16 @@ nt_ring *nt_ring_create(void) {
     struct io_uring_params facts;
     memset(&facts, 0, sizeof facts);
     // More may end at once than are submitted at once.
-    facts.flags = IORING_SETUP_CQSIZE;
+    // COOP_TASKRUN: a loop makes system calls often, so a completion need not interrupt it.
+    facts.flags = IORING_SETUP_CQSIZE | IORING_SETUP_COOP_TASKRUN;
     facts.cq_entries = 1024;
     nt_ring *ring = calloc(1, sizeof *ring);
     if (!ring) return NULL;
     ring->fd = (int)syscall(SYS_io_uring_setup, 8, &facts);
+    if (ring->fd < 0 && errno == EINVAL) {  // Before Linux 5.19.
+        facts.flags = IORING_SETUP_CQSIZE;
+        ring->fd = (int)syscall(SYS_io_uring_setup, 8, &facts);
+    }
     if (ring->fd < 0 || !(facts.features & IORING_FEAT_CQE_SKIP)) {
         if (ring->fd >= 0) close(ring->fd);
         free(ring);

@@ -6,8 +6,8 @@ package import Vocabulary
 /// write, with one write that is on the disk when it returns. The partitions' own files have the same bytes, and are synced late.
 ///
 /// Nobody waits in here. Who appends is told the number of the write that will hold it; `nextWrite` says what is to be written now, and
-/// `ended` who waited for it. A write goes at once where none is under way. What comes meanwhile goes together with the next; where that is a
-/// good deal it goes at once too, beside the others.
+/// `ended` who waited for it. A write goes at once where none is under way. What comes meanwhile goes together with the next; `GroupCommit`
+/// decides when that is enough to overlap with the writes in flight.
 ///
 /// The file is used as a ring. What its partitions' files have for good is let go of with `release`; where that does not come in time, `append`
 /// refuses, and the caller syncs the files instead.
@@ -39,6 +39,15 @@ package final class Journal: Sendable {
     private let file: FileID
     private let settings: Settings
     private let state: Mutex<State>
+    /// What `state` has to do, for callers to check without the lock.
+    private let due = Atomic<UInt8>(Due.space.rawValue)
+
+    private struct Due: OptionSet {
+        let rawValue: UInt8
+        static let write = Due(rawValue: 1)
+        /// Growth or a round of fsyncs.
+        static let space = Due(rawValue: 2)
+    }
 
     private struct State {
         var ring: JournalRing
@@ -64,6 +73,34 @@ package final class Journal: Sendable {
         /// Bytes that went to the files alone since the last round: recovery reads them too.
         var besides: Int64 = 0
         var isRoundUnderWay = false
+        var groupCommit = GroupCommit()
+
+        var isFillingDue: Bool {
+            !filling.isEmpty && underWay.count < JournalFormat.writesAtOnce && (underWay.isEmpty || filling.count >= groupCommit.thresholdBytes)
+        }
+
+        func isGrowthDue(_ settings: Settings) -> Bool {
+            let wanted = min(settings.bytesMax, 16 * Int64(settings.stepBytes) + ring.neededBytes + ring.neededBytes / 4)
+            return !isGrowing && !cannotGrow && ring.end < wanted
+        }
+
+        func isRoundDue(_ settings: Settings, size: Int64) -> Bool {
+            !isRoundUnderWay && (ring.neededBytes >= size / 2 || besides >= settings.bytesMax / 2)
+        }
+
+        /// Closes the filling buffer, and gives it its place in the file.
+        mutating func seal() {
+            let position = ring.take(JournalFormat.roundedUp(filling.count))
+            last = Mark(write: number, position: position)
+            underWay.append(
+                UnderWay(
+                    number: number, waiting: waiting, buffer: filling, entriesBefore: entriesBefore, position: position, fileSize: ring.end,
+                    overlaps: !underWay.isEmpty))
+            number += 1
+            entriesBefore = entries
+            waiting = 0
+            filling = spares.popLast() ?? JournalBuffer()
+        }
 
         mutating func keep(_ buffer: JournalBuffer) {
             buffer.clear()
@@ -75,17 +112,20 @@ package final class Journal: Sendable {
         let number: UInt64
         let waiting: UInt64
         let buffer: JournalBuffer
+        let entriesBefore: UInt64
+        let position: Int64
+        let fileSize: Int64
+        let overlaps: Bool
+        /// False while an `append` still copies into the buffer. Its caller then starts the write.
+        var isStarted = false
         var isDone = false
     }
 
     /// A write that `nextWrite` asked for.
     package struct Ticket: Sendable {
-        fileprivate enum Kind { case entries(number: UInt64), tail(Mark, JournalBuffer) }
+        fileprivate enum Kind { case entries(number: UInt64, start: Instant?), tail(Mark, JournalBuffer) }
         fileprivate let kind: Kind
     }
-
-    /// So much is worth a write of its own beside others.
-    private static let besideBytes = 12 << 10
 
     private init(disk: any Disk, file: FileID, id: UUID128, settings: Settings, end: Int64, tailSerial: UInt64) {
         self.disk = disk
@@ -124,11 +164,26 @@ package final class Journal: Sendable {
         }
     }
 
+    /// Every change of the state goes through here, which keeps `due` current.
+    private func update<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+        state.withLock { state in
+            let result = body(&state)
+            var now: Due = state.isFillingDue || state.underWay.contains { !$0.isStarted } ? .write : []
+            if state.isGrowthDue(settings) || state.isRoundDue(settings, size: state.cannotGrow ? state.ring.end : settings.bytesMax) {
+                now.insert(.space)
+            }
+            if now.rawValue != due.load(ordering: .relaxed) { due.store(now.rawValue, ordering: .sequentiallyConsistent) }
+            return result
+        }
+    }
+
+    private func isDue(_ work: Due) -> Bool { Due(rawValue: due.load(ordering: .sequentiallyConsistent)).contains(work) }
+
     // MARK: - Taking entries
 
     /// Takes batches for the next write, all of them or none.
     ///
-    /// To be called in the order in which they are appended to their partition.
+    /// To be called in the order in which they are appended to their partition. The caller must call `nextWrite` afterwards.
     /// - Parameters:
     ///   - pieces: the entries' bytes, one entry's behind the other's; copied.
     ///   - waiter: a bit of whoever wants to be told when it is durable.
@@ -137,61 +192,60 @@ package final class Journal: Sendable {
         _ entries: [(entry: JournalEntry, pieces: Range<Int>)], _ pieces: [UnsafeRawBufferPointer], waiter: UInt64
     ) -> UInt64? {
         let more = entries.reduce(0) { $0 + JournalFormat.byteCount(of: $1.entry) }
-        // The pieces outlive the call: the lock's body runs in it.
-        nonisolated(unsafe) let pieces = pieces
-        return state.withLock { state in
+        nonisolated(unsafe) var space = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+        let reserved = update { state -> (buffer: JournalBuffer, number: UInt64)? in
             let total = state.filling.count + more
             guard total <= settings.writeBytesMax, state.ring.place(for: JournalFormat.roundedUp(total)) != nil else { return nil }
-            for (entry, range) in entries { state.filling.append(entry, pieces[range]) }
+            space = state.filling.reserve(more)
             state.entries += UInt64(entries.count)
             state.waiting |= waiter
-            return state.number
+            return (state.filling, state.number)
         }
+        guard let reserved else { return nil }
+        for (entry, range) in entries {
+            space = UnsafeMutableRawBufferPointer(rebasing: space[JournalFormat.put(entry, pieces[range], into: space)...])
+        }
+        reserved.buffer.endReservation()
+        return reserved.number
     }
 
     /// Batches went to their files alone.
-    package func went(besides byteCount: Int) { state.withLock { $0.besides += Int64(byteCount) } }
+    package func went(besides byteCount: Int) { update { $0.besides += Int64(byteCount) } }
 
     // MARK: - Writing
 
     /// What is to be written now; nil when there is nothing, or enough is under way. The caller sees to it, and calls `ended`.
-    package func nextWrite() -> (write: DurableWrite, ticket: Ticket)? {
-        let next = state.withLock { state -> (buffer: JournalBuffer, number: UInt64, entriesBefore: UInt64, position: Int64, fileSize: Int64)? in
-            guard !state.filling.isEmpty, state.underWay.count < JournalFormat.writesAtOnce,
-                state.underWay.isEmpty || state.filling.count >= Self.besideBytes
-            else { return nil }
-            let buffer = state.filling
-            let position = state.ring.take(JournalFormat.roundedUp(buffer.count))
-            let next = (buffer: buffer, number: state.number, entriesBefore: state.entriesBefore, position: position, fileSize: state.ring.end)
-            state.last = Mark(write: state.number, position: position)
-            state.underWay.append(UnderWay(number: state.number, waiting: state.waiting, buffer: buffer))
-            state.number += 1
-            state.entriesBefore = state.entries
-            state.waiting = 0
-            state.filling = state.spares.popLast() ?? JournalBuffer()
-            return next
+    /// - Parameter now: with that of `ended`, times the write for `GroupCommit`.
+    package func nextWrite(now: Instant? = nil) -> (write: DurableWrite, ticket: Ticket)? {
+        guard isDue(.write) else { return nil }
+        let next = update { state -> UnderWay? in
+            if state.isFillingDue { state.seal() }
+            guard let index = state.underWay.firstIndex(where: { !$0.isStarted && $0.buffer.isFilled }) else { return nil }
+            state.underWay[index].isStarted = true
+            return state.underWay[index]
         }
         guard let next else { return nil }
         // Nobody else has a buffer once it is under way: it is summed up outside of the lock.
         let bytes = next.buffer.finish(number: next.number, entriesBefore: next.entriesBefore, id: id, fileSize: next.fileSize)
-        return (DurableWrite(file: file, position: next.position, bytes: bytes), Ticket(kind: .entries(number: next.number)))
+        return (DurableWrite(file: file, position: next.position, bytes: bytes), Ticket(kind: .entries(number: next.number, start: now)))
     }
 
     /// A write is on the disk.
     /// - Returns: up to which number all are, and who waited for those that were not before.
-    package func ended(_ ticket: Ticket) -> (upTo: UInt64, waiting: UInt64) {
-        state.withLock { state in
+    package func ended(_ ticket: Ticket, now: Instant? = nil) -> (upTo: UInt64, waiting: UInt64) {
+        update { state in
             switch ticket.kind {
             case .tail(let mark, let buffer):
                 state.ring.release(to: mark.position)
                 state.isRoundUnderWay = false
                 state.keep(buffer)
                 return (state.durable, 0)
-            case .entries(let number):
+            case .entries(let number, let start):
                 guard let index = state.underWay.firstIndex(where: { $0.number == number }) else {
                     invariantFailed("journal write \(number) completed twice")
                 }
                 state.underWay[index].isDone = true
+                if let start, let now { state.groupCommit.writeEnded(after: now - start, overlapped: state.underWay[index].overlaps) }
                 var waiting: UInt64 = 0
                 while let first = state.underWay.first, first.isDone {
                     state.underWay.removeFirst()
@@ -211,9 +265,9 @@ package final class Journal: Sendable {
 
     /// Zeros to be written behind the file's end, beside everything else; nil while it is large enough. Then: `grew`, or `cannotGrow`.
     package func nextGrowth() -> DurableWrite? {
-        state.withLock { state in
-            let wanted = min(settings.bytesMax, max(16 * Int64(settings.stepBytes), 3 * state.ring.neededBytes))
-            guard !state.isGrowing, !state.cannotGrow, state.ring.end < wanted else { return nil }
+        guard isDue(.space) else { return nil }
+        return update { state in
+            guard state.isGrowthDue(settings) else { return nil }
             state.isGrowing = true
             let count = min(settings.stepBytes, Int(settings.bytesMax - state.ring.end))
             return DurableWrite(file: file, position: state.ring.end, bytes: Zeros.bytes(count))
@@ -221,20 +275,20 @@ package final class Journal: Sendable {
     }
 
     package func grew(by write: DurableWrite) {
-        state.withLock { state in
+        update { state in
             state.ring.grew(to: write.position + Int64(write.bytes.count))
             state.isGrowing = false
         }
     }
 
-    package func cannotGrow() { state.withLock { $0.cannotGrow = true } }
+    package func cannotGrow() { update { $0.cannotGrow = true } }
 
     /// Whether the partitions' files should be synced now, so that there is room again before it is needed. Says so once, until what `release`
     /// wanted is done.
     package func takeRoundDue(mayGrow: Bool) -> Bool {
-        state.withLock { state in
-            let size = mayGrow && !state.cannotGrow ? settings.bytesMax : state.ring.end
-            guard !state.isRoundUnderWay, state.ring.neededBytes >= size / 2 || state.besides >= settings.bytesMax / 2 else { return false }
+        guard !mayGrow || isDue(.space) else { return false }
+        return update { state in
+            guard state.isRoundDue(settings, size: mayGrow && !state.cannotGrow ? settings.bytesMax : state.ring.end) else { return false }
             state.isRoundUnderWay = true
             state.besides = 0
             return true
@@ -248,7 +302,7 @@ package final class Journal: Sendable {
     ///
     /// - Returns: the write that lets it go, for the caller to see to as above; nil when there is nothing.
     package func release(_ mark: Mark?) -> (write: DurableWrite, ticket: Ticket)? {
-        let next = state.withLock { state -> (tail: JournalFormat.Tail, buffer: JournalBuffer)? in
+        let next = update { state -> (tail: JournalFormat.Tail, buffer: JournalBuffer)? in
             guard let mark else {
                 state.isRoundUnderWay = false
                 return nil

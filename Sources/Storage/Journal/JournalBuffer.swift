@@ -1,47 +1,64 @@
+import Synchronization
 import Vocabulary
 
 /// One write in the making: whole blocks of memory, as writes past the page cache want them.
 ///
-/// Safe to pass between threads because one has it at a time: the journal's lock guards it while it is filled, and nobody changes it under way.
+/// Space is reserved under the journal's lock, and filled outside it. Reservations do not overlap, and the buffer is finished only
+/// after the last one has ended.
 final class JournalBuffer: @unchecked Sendable {
     private var memory: UnsafeMutableRawBufferPointer
     private(set) var count = JournalFormat.writeHeaderBytes
+    /// Memory that the buffer has outgrown. Other threads may still be filling it, so `finish` moves its bytes.
+    private var outgrown: [(memory: UnsafeMutableRawBufferPointer, count: Int)] = []
+    private let openReservations = Atomic(0)
+    /// Consecutive writes that a quarter of the memory would have held.
+    private var smallWrites = 0
 
     init() { memory = Self.allocate(64 << 10) }
 
-    deinit { memory.deallocate() }
+    deinit {
+        memory.deallocate()
+        for old in outgrown { old.memory.deallocate() }
+    }
 
     var isEmpty: Bool { count == JournalFormat.writeHeaderBytes }
-    /// One that had to grow for a rush is given back.
-    var isWorthKeeping: Bool { memory.count <= 1 << 20 }
+    var isFilled: Bool { openReservations.load(ordering: .sequentiallyConsistent) == 0 }
+    /// A large buffer is kept while it is needed, because new pages cost more than the copy into them.
+    var isWorthKeeping: Bool { memory.count <= 1 << 20 || smallWrites < 64 }
 
     private static func allocate(_ count: Int) -> UnsafeMutableRawBufferPointer {
         .allocate(byteCount: count, alignment: JournalFormat.blockBytes)
     }
 
-    func append(_ entry: JournalEntry, _ pieces: ArraySlice<UnsafeRawBufferPointer>) {
-        makeRoom(for: JournalFormat.byteCount(of: entry))
-        count += JournalFormat.put(entry, into: UnsafeMutableRawBufferPointer(rebasing: memory[count...]))
-        let end = count + entry.byteCount
-        for piece in pieces where !piece.isEmpty {
-            memory.baseAddress!.advanced(by: count).copyMemory(from: piece.baseAddress!, byteCount: piece.count)
-            count += piece.count
+    /// - Returns: memory that the caller must fill, and then call `endReservation`.
+    func reserve(_ byteCount: Int) -> UnsafeMutableRawBufferPointer {
+        let needed = JournalFormat.roundedUp(count + byteCount)
+        if needed > memory.count {
+            outgrown.append((memory, count))
+            memory = Self.allocate(max(needed, 2 * memory.count))
         }
-        invariant(count == end, "journal entry size mismatch: expected \(entry.byteCount) bytes, copied \(count - end + entry.byteCount)")
+        openReservations.add(1, ordering: .relaxed)
+        count += byteCount
+        return UnsafeMutableRawBufferPointer(rebasing: memory[count - byteCount..<count])
     }
 
-    private func makeRoom(for more: Int) {
-        let needed = JournalFormat.roundedUp(count + more)
-        guard needed > memory.count else { return }
-        let larger = Self.allocate(max(needed, 2 * memory.count))
-        larger.copyMemory(from: UnsafeRawBufferPointer(rebasing: memory[..<count]))
-        memory.deallocate()
-        memory = larger
+    func endReservation() { openReservations.subtract(1, ordering: .sequentiallyConsistent) }
+
+    private func moveOutgrownBytes() {
+        var start = JournalFormat.writeHeaderBytes
+        for (old, end) in outgrown {
+            UnsafeMutableRawBufferPointer(rebasing: memory[start..<end]).copyMemory(from: UnsafeRawBufferPointer(rebasing: old[start..<end]))
+            old.deallocate()
+            start = end
+        }
+        outgrown = []
     }
 
     /// Sums it up.
     /// - Returns: whole blocks, for as long as nothing more is done with the buffer.
     func finish(number: UInt64, entriesBefore: UInt64, id: UUID128, fileSize: Int64) -> UnsafeRawBufferPointer {
+        if !outgrown.isEmpty { moveOutgrownBytes() }
+        smallWrites = count > memory.count / 4 ? 0 : smallWrites + 1
         let end = JournalFormat.roundedUp(count)
         UnsafeMutableRawBufferPointer(rebasing: memory[count..<end]).initializeMemory(as: UInt8.self, repeating: 0)
         if end - count >= JournalFormat.sizeStampBytes {

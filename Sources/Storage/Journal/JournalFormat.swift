@@ -108,6 +108,19 @@ enum JournalFormat {
 
     static func byteCount(of entry: JournalEntry) -> Int { entryHeaderBytes + entry.partition.topic.utf8.count + entry.byteCount }
 
+    /// Writes an entry with its batches.
+    /// - Returns: the number of bytes written.
+    static func put(_ entry: JournalEntry, _ pieces: ArraySlice<UnsafeRawBufferPointer>, into out: UnsafeMutableRawBufferPointer) -> Int {
+        var at = put(entry, into: out)
+        let byteCount = pieces.reduce(0) { $0 + $1.count }
+        invariant(byteCount == entry.byteCount, "journal entry size mismatch: expected \(entry.byteCount) bytes, got \(byteCount)")
+        for piece in pieces {
+            UnsafeMutableRawBufferPointer(rebasing: out[at..<at + piece.count]).copyMemory(from: piece)
+            at += piece.count
+        }
+        return at
+    }
+
     /// - Returns: how many bytes it took; the batches follow.
     static func put(_ entry: JournalEntry, into out: UnsafeMutableRawBufferPointer) -> Int {
         out.put(entry.topicID, at: 0)
