@@ -53,7 +53,9 @@ package struct LoopCounters: Sendable {
     package init() {}
 
     /// How often anything was counted that a scrape should not miss.
-    package var changes: UInt64 { requestCount &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied }
+    package var changes: UInt64 {
+        requestCount &+ copiedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
+    }
     private var requestCount: UInt64 = 0
 
     package mutating func add(_ errors: ErrorCounts, of apiKey: Int16) {

@@ -19,9 +19,21 @@ extension Partition {
         package let removals: RemovalHistory
     }
 
-    /// Which loop copies it, of so many. Its neighbours are others' business.
-    package func followingLoop(of count: Int) -> LoopID {
-        LoopID(Int((topicID.low &+ UInt64(id.partition)) % UInt64(count)))
+    /// The data loop that fetches this partition from `leader`.
+    ///
+    /// One leader's partitions use half of the loops, so that each request carries more. Two leaders keep all loops busy. The loop
+    /// changes only with the leader, and so with the leader epoch, which fences what the previous loop still receives.
+    package func fetcherLoop(from leader: BrokerID, on broker: BrokerID, of count: Int) -> LoopID {
+        let share = (count + 1) / 2
+        let rank = Int(leader > broker ? leader.value - 1 : leader.value)
+        return LoopID((rank * share + Int((topicID.low &+ UInt64(id.partition)) % UInt64(share))) % count)
+    }
+
+    /// Records that `loop` is about to fetch this partition.
+    /// - Returns: the loop that did so before.
+    package func replaceFetcher(with loop: LoopID?) -> LoopID? {
+        let previous = fetcherIndex.exchange(Int8(loop?.index ?? -1), ordering: .relaxed)
+        return previous < 0 ? nil : LoopID(Int(previous))
     }
 
     /// Nil: there is nobody to follow.

@@ -20,6 +20,8 @@ package final class Partition: Sendable {
     let isListed = Atomic(false)
     /// And in its `unsettled`.
     let isUnsettled = Atomic(false)
+    /// The data loop that was last told to fetch it, or -1.
+    let fetcherIndex = Atomic<Int8>(-1)
 
     /// A replica that has no part yet: `become` gives it one.
     ///

@@ -10,6 +10,8 @@ final class JournalWriter {
     private struct Wait {
         let write: UInt64
         let partition: Partition
+        /// Begins after the write, so that it delays no acknowledgement of these records.
+        let writeBack: FileRange?
     }
 
     private let loop: LoopEnvironment
@@ -20,8 +22,8 @@ final class JournalWriter {
     init(loop: LoopEnvironment) { self.loop = loop }
 
     /// - Parameter write: nil if the journal did not take the records. It may then need to grow.
-    func add(_ partition: Partition, write: UInt64?) {
-        if let write { waits.append(Wait(write: write, partition: partition)) }
+    func add(_ partition: Partition, write: UInt64?, writeBack: FileRange?) {
+        if let write { waits.append(Wait(write: write, partition: partition, writeBack: writeBack)) }
         if !appendedTo.contains(where: { $0 === partition.disk }) { appendedTo.append(partition.disk) }
     }
 
@@ -38,7 +40,7 @@ final class JournalWriter {
             loop.diskFailed(disk, error)
             return nil
         }
-        let (upTo, waiting) = journal(of: disk).ended(ticket)
+        let (upTo, waiting) = journal(of: disk).ended(ticket, now: loop.now)
         write(disk)
         var others = waiting & ~loop.id.bit
         while others != 0 {
@@ -53,6 +55,7 @@ final class JournalWriter {
         waits.removeAll { wait in
             guard wait.partition.disk === disk, wait.write <= write else { return false }
             durable.append(wait.partition)
+            if let range = wait.writeBack { loop.turn.emit(.writeBack(range)) }
             return true
         }
         return durable
@@ -67,7 +70,7 @@ final class JournalWriter {
 
     private func write(_ disk: BrokerDisk) {
         let journal = journal(of: disk)
-        while let (write, ticket) = journal.nextWrite() {
+        while let (write, ticket) = journal.nextWrite(now: loop.now) {
             loop.turn.emit(
                 .sync(
                     SyncRequest(

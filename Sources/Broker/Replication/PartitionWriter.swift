@@ -86,13 +86,13 @@ package final class PartitionWriter {
         fetched records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch,
         highWatermark: Offset,
         isCatchingUp: Bool
-    ) -> Partition.Failure? {
+    ) -> Partition.Appended {
         let appended = partition.append(
             fetched: records, epoch: epoch, highWatermark: highWatermark, catchesUp: isCatchingUp,
             loop: loop.id,
             now: loop.turn.now.timestamp)
         complete(appended, on: partition, byteCount: records.count)
-        return appended.failure
+        return appended
     }
 
     private func complete(_ appended: Partition.Appended, on partition: Partition, byteCount: Int) {
@@ -100,10 +100,12 @@ package final class PartitionWriter {
         // A failure after the write, such as one to begin the fsync, leaves the records in the journal.
         if appended.failure == nil || appended.journalWrite != nil {
             partition.disk.took(byteCount)
-            if partition.disk.journal != nil { journals.add(partition, write: appended.journalWrite) }
+            if partition.disk.journal != nil {
+                journals.add(partition, write: appended.journalWrite, writeBack: appended.writeBack)
+            }
         }
         if let sync = appended.sync { loop.turn.emit(.sync(sync)) }
-        if let range = appended.writeBack { loop.turn.emit(.writeBack(range)) }
+        if let range = appended.writeBack, appended.journalWrite == nil { loop.turn.emit(.writeBack(range)) }
         grown.add(partition, for: appended.followers)
         advanced.add(partition, for: appended.wake)
     }

@@ -1,5 +1,6 @@
 import Metadata
 import Partitions
+import Requests
 import Vocabulary
 
 /// What one loop copies from one leader, and what that is to be asked next.
@@ -50,6 +51,9 @@ final class LeaderSession {
     var isQueued = false
     /// Nothing is requested until the leader responds to an empty request.
     var isProbing = false
+    var pacer = FetchPacer()
+    /// Ends the pacer's hold.
+    var holdTimer: LoopTimers.Timer?
 
     init(leader: BrokerID, catchesUp: Bool = false) {
         self.leader = leader
@@ -104,7 +108,7 @@ final class LeaderSession {
         // The leader counts on this very process: all is told anew.
         if replicaEpoch != self.replicaEpoch { begin() }
         self.replicaEpoch = replicaEpoch
-        if isIdle || isProbing { return nil }
+        if isIdle || isProbing || pacer.isHolding { return nil }
         if underWay > 0, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
         if epoch == 0 {
             forgotten = []

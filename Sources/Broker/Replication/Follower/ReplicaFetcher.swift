@@ -53,7 +53,10 @@ package final class ReplicaFetcher: PartitionObserver {
     package func leadersChanged(_ partitions: [Partition]) {
         for partition in partitions {
             remove(partition.key)
-            guard let place = partition.place else { continue }
+            guard let place = partition.place,
+                partition.fetcherLoop(from: place.leader, on: loop.nodeID, of: loop.broker.config.dataLoops)
+                    == loop.id
+            else { continue }
             let key = SessionKey(leader: place.leader, isCatchingUp: !isInSync(partition))
             add(partition, leaderEpoch: place.leaderEpoch, to: key)
         }
@@ -83,6 +86,13 @@ package final class ReplicaFetcher: PartitionObserver {
     package func partitionAdvanced(_ partition: Partition) {
         guard !assignments.isEmpty, let session = assignments[partition.key] else { return }
         session.durableMoved(partition.key)
+        if session.pacer.waits(for: partition.key) { endHold(of: session) }
+        enqueue(session)
+    }
+
+    private func endHold(of session: LeaderSession) {
+        session.pacer.release()
+        loop.timers.cancel(session.holdTimer.take())
         enqueue(session)
     }
 
@@ -137,7 +147,8 @@ package final class ReplicaFetcher: PartitionObserver {
             return requestFailed(number, session, "\(error)")
         }
         let unknownTopicPauseMs = min(
-            Self.retryMs + Int64(parts.count { $0.error == .unknownTopicId } / Self.unknownTopicRetriesPerMs), Self.unknownTopicRetryMaxMs)
+            Self.retryMs + Int64(parts.count { $0.error == .unknownTopicId } / Self.unknownTopicRetriesPerMs),
+            Self.unknownTopicRetryMaxMs)
         for part in parts {
             let key = TopicIDPartition(topic: part.topicID, partition: part.index)
             guard let replica = session.copy(key, answeredBy: number) else { continue }
@@ -146,6 +157,12 @@ package final class ReplicaFetcher: PartitionObserver {
                 continue
             }
             apply(part, UnsafeRawBufferPointer(rebasing: response.frame[part.records]), to: replica, session)
+        }
+        if session.pacer.responseHandled(byteCount: response.frame.count, now: loop.now) {
+            session.holdTimer = loop.timers.schedule(at: loop.now.adding(milliseconds: FetchPacer.holdMs)) {
+                [unowned self] in
+                endHold(of: session)
+            }
         }
     }
 
@@ -159,9 +176,11 @@ package final class ReplicaFetcher: PartitionObserver {
         session.isProbing = session.copies.count > Self.probeAbove
         guard session.isProbing else { return enqueue(session) }
         let call = ReplicaFetchCall(
-            replica: loop.nodeID, replicaEpoch: -1, sessionID: 0, sessionEpoch: -1, entries: [], forgotten: [],
+            replica: loop.nodeID, replicaEpoch: -1, sessionID: 0, sessionEpoch: -1, entries: [],
+            forgotten: [],
             limits: ReplicaFetchCall.Limits(waitMs: 0))
-        peers.send(call, to: session.leader, for: session.catchesUp ? .catchUp : .replication) { [unowned self] result in
+        peers.send(call, to: session.leader, for: session.catchesUp ? .catchUp : .replication) {
+            [unowned self] result in
             if case .failure(let failure) = result {
                 noteStall(of: session, failure.reason)
                 return probeIfLarge(session)
@@ -220,10 +239,11 @@ package final class ReplicaFetcher: PartitionObserver {
     ) -> Bool {
         let partition = replica.partition
         loop.counters.copiedBytes += UInt64(records.count)
-        if let failure = writer.append(
+        let appended = writer.append(
             fetched: records, to: partition, epoch: replica.leaderEpoch, highWatermark: highWatermark,
             isCatchingUp: session.catchesUp)
-        {
+        session.pacer.appended(to: partition.key, isJournaled: appended.journalWrite != nil, now: loop.now)
+        if let failure = appended.failure {
             // The local disk is fine, so the leader's copy may be corrupt.
             if failure.diskError == nil, failure.code == .kafkaStorageError { session.suspect(partition.key) }
             pause(replica, session, failure.message)
