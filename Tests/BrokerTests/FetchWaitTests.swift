@@ -206,16 +206,31 @@ struct FetchSessionTests {
     }
 
     @Test func `followers find room where consumers have taken all, and do not take all memory`() {
-        var cache = FetchSessionCache(slots: 0)
+        var cache = FetchSessionCache(slots: FetchSessionSlots(limit: 0))
         var random = SeededGenerator(seed: 1)
         let now = Instant(nanoseconds: 0)
-        let made = (0..<1000).filter { _ in cache.create(owner: .anonymous, usesIDs: true, follower: 2, now: now, using: &random) != nil }
-        #expect((1...512).contains(made.count))
+        let made = (0..<10_000).filter { _ in cache.create(owner: .anonymous, usesIDs: true, follower: 2, now: now, using: &random) != nil }
+        #expect((1...FetchSessionSlots.followerReserve).contains(made.count))
         #expect(cache.create(owner: .anonymous, usesIDs: true, follower: nil, now: now, using: &random) == nil)
     }
 
+    @Test func `one loop may use all session slots, and frees unused ones for the others`() {
+        let slots = FetchSessionSlots(limit: 8)
+        var (busy, other) = (FetchSessionCache(slots: slots), FetchSessionCache(slots: slots))
+        var random = SeededGenerator(seed: 1)
+        let start = Instant(nanoseconds: 0)
+        let made = (0..<9).compactMap { _ in busy.create(owner: .anonymous, usesIDs: true, follower: nil, now: start, using: &random) }
+        #expect(made.count == 8)
+        #expect(other.create(owner: .anonymous, usesIDs: true, follower: nil, now: start, using: &random) == nil)
+        let later = start.adding(milliseconds: 121_000)
+        made[0].lastUsed = later
+        #expect(busy.evictUnused(now: later).count == 7)
+        #expect(other.create(owner: .anonymous, usesIDs: true, follower: nil, now: later, using: &random) != nil)
+        #expect(busy.evictUnused(now: later.adding(milliseconds: 121_000)).isEmpty, "slots are free")
+    }
+
     @Test func `when all slots are in use the answer is whole and has no session`() throws {
-        var cache = FetchSessionCache(slots: 1)
+        var cache = FetchSessionCache(slots: FetchSessionSlots(limit: 1))
         var random = SeededGenerator(seed: 1)
         let start = Instant(nanoseconds: 0)
         let first = try #require(cache.create(owner: .anonymous, usesIDs: true, follower: nil, now: start, using: &random))

@@ -23,6 +23,7 @@ package final class Broker: Sendable {
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
     package let quotas: QuotaBuckets
+    package let fetchSessionSlots: FetchSessionSlots
     package let startupSecurity: StartupSecurity = StartupSecurity()
 
     package init(
@@ -31,6 +32,7 @@ package final class Broker: Sendable {
     ) {
         self.quorum = quorum
         quotas = QuotaBuckets(config.quotas)
+        fetchSessionSlots = FetchSessionSlots(limit: config.fetchSessionSlots)
         metrics = Metrics(offsetMemory: offsetMemory)
         readiness = Readiness(of: config.nodeID, electionWaitMs: config.quorum.electionWaitMs)
         self.config = config

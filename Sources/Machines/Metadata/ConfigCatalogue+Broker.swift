@@ -135,7 +135,7 @@ extension ConfigCatalogue {
             does: "Limit on the record bytes in one Fetch response. A larger first batch is still returned.")
         add(
             "max.incremental.fetch.session.cache.slots", .int, "1000", .atLeast(0),
-            does: "Number of cached fetch sessions (KIP-227), divided evenly among the event loops.")
+            does: "Number of cached fetch sessions (KIP-227) for all event loops together.")
         add(
             "max.request.partition.size.limit", .int, "2000", .atLeast(1),
             does: "Maximum number of partitions in one DescribeTopicPartitions response.")

@@ -27,21 +27,19 @@ final class FetchSession {
     }
 }
 
-/// A loop's share of `max.incremental.fetch.session.cache.slots`.
+/// One loop's sessions. Each takes one of the broker's slots.
 struct FetchSessionCache {
     private var sessions = [Int32: FetchSession]()
-    private let slots: Int
+    private let slots: FetchSessionSlots
     /// Of all sessions, as each was when it was looked at last.
     private var partitionCount = 0
 
     /// A session unused for so long gives way to a new one (`min.incremental.fetch.session.eviction.ms`).
     private static let evictableAfterNanoseconds: Int64 = 120_000_000_000
-    /// Kept for brokers, however many consumers there are. Anyone may say to be one.
-    private static let followerSlots = 256
     /// Kafka bounds the sessions alone; a few that name every partition there could be would take all memory.
     private static let partitionsMax = 1_000_000
 
-    init(slots: Int) { self.slots = slots }
+    init(slots: FetchSessionSlots) { self.slots = slots }
 
     var count: Int { sessions.count }
 
@@ -50,6 +48,7 @@ struct FetchSessionCache {
     mutating func remove(_ id: Int32) -> FetchSession? {
         guard let session = sessions.removeValue(forKey: id) else { return nil }
         partitionCount -= session.countedPartitions
+        slots.release()
         return session
     }
 
@@ -65,18 +64,25 @@ struct FetchSessionCache {
     /// Makes room for one more, if a session has gone unused for long.
     /// - Returns: that one.
     mutating func evict(now: Instant) -> FetchSession? {
-        guard sessions.count >= slots,
+        guard slots.isFull,
             let oldest = sessions.values.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }),
             now - oldest.lastUsed > Self.evictableAfterNanoseconds
         else { return nil }
         return remove(oldest.id)
     }
 
+    /// Frees slots for other loops, which cannot evict this loop's sessions.
+    mutating func evictUnused(now: Instant) -> [FetchSession] {
+        guard slots.isFull else { return [] }
+        let unused = sessions.values.filter { now - $0.lastUsed > Self.evictableAfterNanoseconds }
+        return unused.map(\.id).sorted().compactMap { remove($0) }
+    }
+
     /// - Returns: nil when all slots are in use; the client is then answered in full each time.
     mutating func create(
         owner: Principal, usesIDs: Bool, follower: BrokerID?, now: Instant, using random: inout SeededGenerator
     ) -> FetchSession? {
-        guard sessions.count < slots + (follower == nil ? 0 : Self.followerSlots) else { return nil }
+        guard slots.take(forFollower: follower != nil) else { return nil }
         var id: Int32
         repeat { id = Int32.random(in: 1...Int32.max, using: &random) } while sessions[id] != nil
         let session = FetchSession(id: id, owner: owner, usesIDs: usesIDs, follower: follower, now: now)

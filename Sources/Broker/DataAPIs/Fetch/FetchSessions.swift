@@ -4,15 +4,17 @@ import Vocabulary
 
 /// Opens, updates and closes one loop's fetch sessions, by the table of ids and epochs in KIP-227.
 final class FetchSessions {
+    private static let evictionIntervalMs: Int64 = 10_000
+
     private let loop: LoopEnvironment
     private let watches: FetchWatches
     private var cache: FetchSessionCache
+    private var isEvictionScheduled: Bool = false
 
     init(loop: LoopEnvironment, watches: FetchWatches) {
         self.loop = loop
         self.watches = watches
-        cache = FetchSessionCache(
-            slots: loop.broker.config.fetchSessionSlots / max(1, loop.broker.config.dataLoops))
+        cache = FetchSessionCache(slots: loop.broker.fetchSessionSlots)
     }
 
     /// - Returns: the request's session with its changes applied, or nil if it has none.
@@ -64,7 +66,18 @@ final class FetchSessions {
                 owner: owner, usesIDs: usesIDs, follower: follower, now: now, using: &loop.random)
         else { return nil }
         for partition in request.partitions { _ = session.set.set(partition) }
+        scheduleEviction()
         return cache.hasRoom(for: session) ? session : nil
+    }
+
+    private func scheduleEviction() {
+        guard !isEvictionScheduled, cache.count > 0 else { return }
+        isEvictionScheduled = true
+        loop.timers.schedule(at: loop.now.adding(milliseconds: Self.evictionIntervalMs)) { [unowned self] in
+            for session in cache.evictUnused(now: loop.now) { watches.removeAll(of: session.set) }
+            isEvictionScheduled = false
+            scheduleEviction()
+        }
     }
 
     private func close(_ id: Int32) {
