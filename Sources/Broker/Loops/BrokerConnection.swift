@@ -132,6 +132,8 @@ package final class BrokerConnection {
 
     /// A request is not answered yet.
     package var hasRepliesOutstanding: Bool { nextReply < nextRequest }
+    package var outstandingRequestCount: Int { Int(nextRequest - nextReply) }
+    package var requestCount: UInt64 { nextRequest }
 
     package func close() { isClosing = true }
 }

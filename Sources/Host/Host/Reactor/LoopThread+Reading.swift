@@ -1,6 +1,7 @@
 import CLinux
 import Glibc
 import Loops
+import Partitions
 import TLS
 import Vocabulary
 
@@ -99,6 +100,7 @@ extension LoopThread {
 
     /// Hands the bytes to the logic and keeps what it leaves.
     private func process(_ connection: SocketConnection, _ bytes: UnsafeMutableRawBufferPointer) {
+        let requestsBefore = connection.broker.requestCount
         let consumed = logic.received(connection.broker, bytes, now: now)
         if consumed > 0 { connection.greetBy = nil }
         if connection.broker.hasRequestElsewhere { connection.elsewhereBytes = consumed }
@@ -107,6 +109,8 @@ extension LoopThread {
         keep(
             connection, UnsafeMutableRawBufferPointer(rebasing: bytes[consumed...]), afterFrames: consumed > 0
         )
+        guard id != .quorum, connection.broker.hostIndex >= 0 else { return }
+        coalescedReads.didRead(connection, bytes: consumed, requests: Int(connection.broker.requestCount - requestsBefore), now: now.instant)
     }
 
     /// The connection may read again, perhaps: what was kept is handled first.

@@ -31,6 +31,7 @@ final class LoopThread<Logic: LoopLogic> {
     var sendQueue: [SocketConnection] = []
     var bufferedInputQueue: [SocketConnection] = []
     var authenticationDeadlines: AuthenticationDeadlines
+    var coalescedReads = CoalescedReads()
     /// Made with the first write that the logic wants.
     var writes: WriteRing?
     var hasNoWrites = false
@@ -96,6 +97,7 @@ final class LoopThread<Logic: LoopLogic> {
             let count = nt_epoll_wait(epoll, &events, 256, timeout)
             now = SystemClock.now()
             for index in 0..<max(0, Int(count)) { handle(events[index]) }
+            for connection in coalescedReads.expire(at: now.instant) { readAndSettle(connection) }
             readBuffered()
             sendToQueued()
             settle()
@@ -207,7 +209,7 @@ final class LoopThread<Logic: LoopLogic> {
         }
         // What was read on while answers went out may have set timers that `wake` does not know of.
         if !sendQueue.isEmpty || !bufferedInputQueue.isEmpty || wasBusy { return 0 }
-        wake = min(wake ?? .distantFuture, idle.nextTick, dials.nextDue, nextLook)
+        wake = min(wake ?? .distantFuture, idle.nextTick, dials.nextDue, nextLook, coalescedReads.nextDue)
         wake = min(wake!, authenticationDeadlines.nextDue, acceptor?.throttle.nextDue ?? .distantFuture)
         if let finishBy { wake = min(wake!, finishBy) }
         let milliseconds = (wake! - now.instant + 999_999) / 1_000_000
@@ -263,6 +265,7 @@ final class LoopThread<Logic: LoopLogic> {
 
     private func move(_ connection: SocketConnection, to target: LoopID) {
         guard nt_epoll_remove(epoll, connection.descriptor) == 0 else { return drop(connection) }
+        CoalescedReads.cancel(connection)
         let broker = connection.broker
         broker.hostIndex = -1
         connections.remove(connection)

@@ -32,6 +32,8 @@ final class SocketConnection {
     /// Its last frame was large: the next one's header is read alone, so that the frame goes to its place
     /// without a copy.
     var expectsLarge = false
+    /// Nil until the peer has pipelined requests.
+    var waiting: CoalescedReads.Waiting?
 
     /// What it has taken of `memory`.
     var takenBytes = 0
