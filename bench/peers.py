@@ -1,0 +1,142 @@
+"""Starts Needletail and Kafka clusters with the same properties, and runs Kafka's perf tools in one warm JVM."""
+
+import os
+import re
+import socket
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from processes import cpu_seconds, resident_kib
+
+CLUSTER_ID = "bmVlZGxldGFpbC1iZW5jaA"
+LAUNCHER = """
+public class Perf {
+    public static void main(String[] args) throws Exception {
+        for (var in = new java.util.Scanner(System.in); in.hasNext(); System.out.println("done"))
+            Class.forName("org.apache.kafka.tools." + in.next()).getMethod("main", String[].class)
+                .invoke(null, (Object) in.nextLine().trim().split(" +"));
+    }
+}
+"""
+
+
+@dataclass(frozen=True)
+class Cluster:
+    pids: list[int]
+    bootstrap: str
+    start_seconds: float
+
+    def cpu_seconds(self) -> float:
+        """User and system time of the brokers, less that of a JVM's JIT compilers."""
+        total = sum(cpu_seconds(pid) for pid in self.pids)
+        for task in (task for pid in self.pids for task in Path(f"/proc/{pid}/task").iterdir()):
+            try:
+                if re.match("C[12] Compiler", (task / "comm").read_text()):
+                    total -= int((task / "schedstat").read_text().split()[0]) / 1e9
+            except OSError:
+                continue  # The thread has exited.
+        return float(total)
+
+    def resident_mb(self) -> float:
+        return float(sum(resident_kib(pid) for pid in self.pids) * 1024 / 1e6 / len(self.pids))
+
+
+def free_ports() -> Iterator[int]:
+    """Below the range of outgoing connections, which could take a port before its broker does."""
+    for port in range(24000, 32768):
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        yield port
+
+
+def write_properties(directory: Path, brokers: int, is_kafka: bool) -> tuple[list[Path], str]:
+    ports = free_ports()
+    nodes = [(node, next(ports), next(ports)) for node in range(1, brokers + 1)]
+    shared = {
+        "process.roles": "broker,controller",
+        "controller.listener.names": "CONTROLLER",
+        "controller.quorum.voters": ",".join(f"{node}@127.0.0.1:{port}" for node, _, port in nodes),
+        "default.replication.factor": brokers,
+        "offsets.topic.replication.factor": brokers,
+        "min.insync.replicas": min(2, brokers),
+        "group.initial.rebalance.delay.ms": 0,
+    }
+    files = []
+    for node, port, controller_port in nodes:
+        own = {
+            "node.id": node,
+            "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}",
+            "log.dirs": directory / f"data-{node}",
+        }
+        if not is_kafka:
+            own["http.listener"] = f"127.0.0.1:{next(ports)}"
+        files.append(directory / f"{node}.properties")
+        files[-1].write_text("".join(f"{name}={value}\n" for name, value in (shared | own).items()))
+    return files, ",".join(f"127.0.0.1:{port}" for _, port, _ in nodes)
+
+
+@contextmanager
+def started(program: Path, brokers: int, directory: Path) -> Iterator[Cluster]:
+    """`program` is a needletail binary, or the directory of a Kafka distribution."""
+    directory.mkdir()
+    is_kafka = program.is_dir()
+    files, bootstrap = write_properties(directory, brokers, is_kafka)
+    # Without the JMX agent, which would listen on every interface.
+    environments = [os.environ | {"LOG_DIR": f"{file}.logs", "KAFKA_JMX_OPTS": " "} for file in files]
+    start: list[str | Path]
+    if is_kafka:
+        for file, environment in zip(files, environments, strict=True):
+            command: list[str | Path] = [program / "bin/kafka-storage.sh", "format", "-t", CLUSTER_ID, "-c", file]
+            subprocess.run(command, check=True, stdout=subprocess.DEVNULL, env=environment)
+        start, ready = [program / "bin/kafka-server-start.sh"], "Kafka Server started"
+    else:
+        subprocess.run([program, "format", *files], check=True, stdout=subprocess.DEVNULL)
+        start, ready = [program, "start"], "needletail ready"
+    processes: list[subprocess.Popen[bytes]] = []
+    try:
+        began = time.monotonic()
+        for file, environment in zip(files, environments, strict=True):
+            with file.with_suffix(".out").open("w") as out:
+                processes.append(subprocess.Popen([*start, file], stdout=out, stderr=out, env=environment))
+        for file, process in zip(files, processes, strict=True):
+            while ready not in (output := file.with_suffix(".out").read_text()):
+                if process.poll() is not None or time.monotonic() - began > 120:
+                    raise SystemExit(f"{program} did not start:\n{output[-2000:]}")
+                time.sleep(0.005)
+        yield Cluster([process.pid for process in processes], bootstrap, time.monotonic() - began)
+    finally:
+        for process in processes:
+            process.kill()
+            process.wait()
+
+
+class PerfTools:
+    """A new JVM for each run would spend much of a short run in its JIT compiler."""
+
+    def __init__(self, kafka: Path, directory: Path) -> None:
+        (directory / "Perf.java").write_text(LAUNCHER)
+        logging = f"-Dlog4j2.configurationFile={kafka}/config/tools-log4j2.yaml"
+        command = ["java", "-Xms512M", "-Xmx512M", logging, "-cp", f"{kafka}/libs/*", f"{directory}/Perf.java"]
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def run(self, line: str) -> list[str]:
+        """`line` names a tool and its arguments. Returns what the tool has printed."""
+        assert self._process.stdin and self._process.stdout
+        print(line, file=self._process.stdin, flush=True)
+        output: list[str] = []
+        for printed in self._process.stdout:
+            if printed == "done\n":
+                return output
+            output.append(printed.strip())
+        raise SystemExit(f"{line} failed:\n" + "\n".join(output))
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
