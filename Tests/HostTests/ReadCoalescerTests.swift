@@ -43,8 +43,13 @@ struct ReadCoalescerTests {
     }
 
     @Test func `a producer that sets its own pace is rarely made to wait`() {
-        var producer = Producer()
+        var producer = Producer(depth: 4)
         #expect(producer.run(plainMicroseconds: 1000, coalescedMicroseconds: 1000) < 0.1)
+    }
+
+    @Test func `at equal throughput a producer at its in-flight limit is read the cheaper way`() {
+        var producer = Producer()
+        #expect(producer.run(plainMicroseconds: 1000, coalescedMicroseconds: 1000) > 0.85)
     }
 
     @Test(arguments: [(16_000, 3), (500, 5), (60_000, 5)])
@@ -67,7 +72,7 @@ struct ReadCoalescerTests {
         var producer = Producer()
         for _ in 0..<1000 where producer.coalescer.targetBytes == 0 { producer.read(requests: 1, after: 400) }
         #expect(producer.coalescer.targetBytes > 0)
-        if pauses { producer.read(requests: 1, after: 200_000) }
+        if pauses { producer.read(requests: 0, after: 200_000) }
         for _ in 0..<3 where !pauses {
             producer.coalescer.timedOut()
             producer.read(requests: 1, after: 2000)
@@ -103,7 +108,8 @@ struct ReadCoalescerTests {
         now = reads.nextDue
         #expect(reads.expire(at: now).first === connection)
         #expect(isReadable(socket, withinMs: 10_000))
-        #expect(reads.nextDue == .distantFuture)
+        reads.didRead(connection, bytes: 0, requests: 0, now: now)
+        #expect(reads.nextDue == .distantFuture, "the rest of that request does not wait")
 
         reads.didRead(connection, bytes: 4096, requests: 1, now: now)
         #expect(!isReadable(socket, withinMs: 0))

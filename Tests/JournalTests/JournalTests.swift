@@ -157,6 +157,24 @@ struct JournalTests {
         #expect((8 << 20...12 << 20).contains(try bench.disk.sizeOf(path) - before))
     }
 
+    @Test(arguments: [true, false]) func `a round is due before the journal is full, also after an early one`(growthKeepsUp: Bool) throws {
+        let bench = try Bench(bytesMax: 256 << 20)
+        try bench.grow()
+        var offset: Int64 = 0
+        func append() throws {
+            try #require(bench.append(offset, bytes: 1 << 20) != nil)
+            offset += 1
+            let (write, ticket) = try #require(bench.journal.nextWrite())
+            _ = bench.journal.ended(ticket)
+            while growthKeepsUp, let growth = bench.journal.nextGrowth() { bench.journal.grew(by: growth) }
+            #expect(write.bytes.count > 1 << 20)
+        }
+        for _ in 0..<13 { try append() }
+        try bench.release()
+        while !bench.journal.takeRoundDue(mayGrow: true) { try append() }
+        #expect(growthKeepsUp ? offset > 128 : offset < 32)
+    }
+
     @Test func `it is gone round, and never over what is needed`() throws {
         let bench = try Bench()
         var offset: Int64 = 0

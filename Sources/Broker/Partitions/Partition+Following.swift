@@ -21,7 +21,7 @@ extension Partition {
 
     /// The data loop that fetches this partition from `leader`.
     ///
-    /// One leader's partitions use half of the loops, so that each request carries more. Two leaders keep all loops busy. The loop
+    /// One leader's partitions use half of the loops, so that each request carries more. Consecutive ids alternate halves. The loop
     /// changes only with the leader, and so with the leader epoch, which fences what the previous loop still receives.
     package func fetcherLoop(from leader: BrokerID, on broker: BrokerID, of count: Int) -> LoopID {
         let share = (count + 1) / 2

@@ -80,12 +80,13 @@ package final class Journal: Sendable {
         }
 
         func isGrowthDue(_ settings: Settings) -> Bool {
-            let wanted = min(settings.bytesMax, 16 * Int64(settings.stepBytes) + ring.neededBytes + ring.neededBytes / 4)
+            // Just ahead of the writes, so that the zeros cost no more bandwidth than the records.
+            let wanted = min(settings.bytesMax, ring.next + 16 * Int64(settings.stepBytes))
             return !isGrowing && !cannotGrow && ring.end < wanted
         }
 
         func isRoundDue(_ settings: Settings, size: Int64) -> Bool {
-            !isRoundUnderWay && (ring.neededBytes >= size / 2 || besides >= settings.bytesMax / 2)
+            !isRoundUnderWay && (ring.neededBytes >= (ring.wrappedSize ?? size) / 2 || besides >= settings.bytesMax / 2)
         }
 
         /// Closes the filling buffer, and gives it its place in the file.

@@ -33,6 +33,9 @@ struct JournalRing {
     /// Bytes from the tail to the next write.
     var neededBytes: Int64 { next >= tail ? next - tail : lapEnd - tail + next - JournalFormat.firstWrite }
 
+    /// Set while writes are catching up with the tail. Growth then adds no space for them.
+    var wrappedSize: Int64? { next < tail ? lapEnd : nil }
+
     mutating func release(to position: Int64) { tail = position }
 
     mutating func grew(to end: Int64) { self.end = max(self.end, end) }

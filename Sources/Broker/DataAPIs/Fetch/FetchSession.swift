@@ -33,6 +33,8 @@ struct FetchSessionCache {
     private let slots: FetchSessionSlots
     /// Of all sessions, as each was when it was looked at last.
     private var partitionCount = 0
+    /// No session was last used before this. Saves a scan for each client that is denied a session.
+    private var oldestUse = Instant(nanoseconds: 0)
 
     /// A session unused for so long gives way to a new one (`min.incremental.fetch.session.eviction.ms`).
     private static let evictableAfterNanoseconds: Int64 = 120_000_000_000
@@ -64,10 +66,11 @@ struct FetchSessionCache {
     /// Makes room for one more, if a session has gone unused for long.
     /// - Returns: that one.
     mutating func evict(now: Instant) -> FetchSession? {
-        guard slots.isFull,
-            let oldest = sessions.values.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }),
-            now - oldest.lastUsed > Self.evictableAfterNanoseconds
+        guard slots.isFull, now - oldestUse > Self.evictableAfterNanoseconds,
+            let oldest = sessions.values.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) })
         else { return nil }
+        oldestUse = oldest.lastUsed
+        guard now - oldestUse > Self.evictableAfterNanoseconds else { return nil }
         return remove(oldest.id)
     }
 

@@ -84,7 +84,7 @@ struct ProduceStaging {
         isPostponed = false
         pendings.removeAll(keepingCapacity: true)
         groups.removeAll(keepingCapacity: true)
-        if !groupOf.isEmpty { groupOf.removeAll(keepingCapacity: true) }
+        if !groupOf.isEmpty { groupOf = [:] }
     }
 
     /// A burst mostly has a partition or a few: a dictionary is built only for many.

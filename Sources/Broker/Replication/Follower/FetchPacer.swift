@@ -1,4 +1,3 @@
-import Metadata
 import Vocabulary
 
 /// Holds a follower's next fetch while the records of the last response are in a journal write.
@@ -6,33 +5,40 @@ import Vocabulary
 /// One request then reports the durable offset and asks for more, instead of two, and the leader has no waiting fetch to
 /// answer with an empty response. Records that arrive meanwhile would have waited for that write anyway.
 struct FetchPacer {
-    /// A slow disk must not delay the session's other partitions for longer.
+    /// A slow write must not delay the session's other partitions for longer.
     static let holdMs: Int64 = 2
     /// After a larger response the leader probably has more, and its transfer should overlap with the write.
     static let responseBytesMax: Int = 256 << 10
-    /// For how long records that bypass the journal, as with `write.caching`, switch holding off.
-    static let bypassMs: Int64 = 1000
+    /// Holding pauses for so long after records that bypass the journal, as with `write.caching`, and on a slow disk.
+    static let pauseMs: Int64 = 1000
+    /// So many holds in a row that time out mean a slow disk.
+    static let timeoutsMax: Int = 3
 
-    private var journaled: TopicIDPartition?
-    private var awaited: TopicIDPartition?
-    private var holdsFrom: Instant = Instant(nanoseconds: .min)
+    private(set) var isHolding: Bool = false
+    private var hasJournaled: Bool = false
+    private var timeouts: Int = 0
+    private var pausedUntil: Instant = Instant(nanoseconds: .min)
 
-    var isHolding: Bool { awaited != nil }
-
-    mutating func appended(to partition: TopicIDPartition, isJournaled: Bool, now: Instant) {
-        if isJournaled { journaled = partition } else { holdsFrom = now.adding(milliseconds: Self.bypassMs) }
+    mutating func appended(isJournaled: Bool, now: Instant) {
+        if isJournaled { hasJournaled = true } else { pausedUntil = now.adding(milliseconds: Self.pauseMs) }
     }
 
-    /// - Returns: whether a hold begins. The caller must then call `release` within `holdMs`.
+    /// - Returns: whether a hold begins. Unless `release` comes first, the caller must call `timedOut` after `holdMs`.
     mutating func responseHandled(byteCount: Int, now: Instant) -> Bool {
-        defer { journaled = nil }
-        guard !isHolding, byteCount < Self.responseBytesMax, now >= holdsFrom else { return false }
-        awaited = journaled
-        return isHolding
+        defer { hasJournaled = false }
+        guard hasJournaled, !isHolding, byteCount < Self.responseBytesMax, now >= pausedUntil else {
+            return false
+        }
+        isHolding = true
+        return true
     }
 
-    /// Journal writes become durable in order, so the last partition of a response stands for all.
-    func waits(for partition: TopicIDPartition) -> Bool { awaited == partition }
+    /// There is a new durable offset to report.
+    mutating func release() { (isHolding, timeouts) = (false, 0) }
 
-    mutating func release() { awaited = nil }
+    mutating func timedOut(now: Instant) {
+        isHolding = false
+        timeouts += 1
+        if timeouts >= Self.timeoutsMax { pausedUntil = now.adding(milliseconds: Self.pauseMs) }
+    }
 }

@@ -86,13 +86,10 @@ package final class ReplicaFetcher: PartitionObserver {
     package func partitionAdvanced(_ partition: Partition) {
         guard !assignments.isEmpty, let session = assignments[partition.key] else { return }
         session.durableMoved(partition.key)
-        if session.pacer.waits(for: partition.key) { endHold(of: session) }
-        enqueue(session)
-    }
-
-    private func endHold(of session: LeaderSession) {
-        session.pacer.release()
-        loop.timers.cancel(session.holdTimer.take())
+        if session.pacer.isHolding {
+            session.pacer.release()
+            loop.timers.cancel(session.holdTimer.take())
+        }
         enqueue(session)
     }
 
@@ -161,7 +158,8 @@ package final class ReplicaFetcher: PartitionObserver {
         if session.pacer.responseHandled(byteCount: response.frame.count, now: loop.now) {
             session.holdTimer = loop.timers.schedule(at: loop.now.adding(milliseconds: FetchPacer.holdMs)) {
                 [unowned self] in
-                endHold(of: session)
+                session.pacer.timedOut(now: loop.now)
+                enqueue(session)
             }
         }
     }
@@ -242,7 +240,7 @@ package final class ReplicaFetcher: PartitionObserver {
         let appended = writer.append(
             fetched: records, to: partition, epoch: replica.leaderEpoch, highWatermark: highWatermark,
             isCatchingUp: session.catchesUp)
-        session.pacer.appended(to: partition.key, isJournaled: appended.journalWrite != nil, now: loop.now)
+        session.pacer.appended(isJournaled: appended.journalWrite != nil, now: loop.now)
         if let failure = appended.failure {
             // The local disk is fine, so the leader's copy may be corrupt.
             if failure.diskError == nil, failure.code == .kafkaStorageError { session.suspect(partition.key) }

@@ -9,6 +9,8 @@ struct CoalescedReads {
         var coalescer: ReadCoalescer = ReadCoalescer()
         fileprivate var lowWaterBytes: Int = 1
         fileprivate var deadline: Instant = .distantFuture
+        /// The next request has waited once, and does not wait again for its remaining bytes.
+        fileprivate var hasTimedOut: Bool = false
         fileprivate var isListed: Bool = false
     }
 
@@ -18,12 +20,15 @@ struct CoalescedReads {
     /// Call after each read, with what it has dispatched.
     mutating func didRead(_ connection: SocketConnection, bytes: Int, requests: Int, now: Instant) {
         let outstanding = connection.broker.outstandingRequestCount
-        if requests > 0, outstanding > 1 || connection.waiting != nil {
+        if outstanding > 1 || connection.waiting != nil {
             if connection.waiting == nil { connection.waiting = Waiting() }
             connection.waiting?.coalescer.didRead(
                 bytes: bytes, requests: requests, outstanding: outstanding, now: now)
         }
-        guard let coalescer = connection.waiting?.coalescer else { return }
+        if requests > 0 { connection.waiting?.hasTimedOut = false }
+        guard connection.waiting?.hasTimedOut == false, let coalescer = connection.waiting?.coalescer else {
+            return
+        }
         Self.setLowWater(of: connection, to: max(1, coalescer.targetBytes - connection.keptCount))
         guard coalescer.targetBytes > 0 else { return }
         let deadline = now.adding(milliseconds: coalescer.timeoutMs)
@@ -47,6 +52,7 @@ struct CoalescedReads {
                     return false
                 }
                 connection.waiting?.coalescer.timedOut()
+                connection.waiting?.hasTimedOut = true
                 Self.setLowWater(of: connection, to: 1)
                 expired.append(connection)
             }

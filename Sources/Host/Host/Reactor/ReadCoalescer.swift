@@ -21,6 +21,8 @@ struct ReadCoalescer {
         var timeouts: Int = 0
 
         var isSaturated: Bool { depth >= 4 && 2 * fullReads >= reads }
+        /// An idempotent producer may have five requests in flight. This one's records queue in the client anyway.
+        var isAtClientLimit: Bool { depth == 5 && 4 * fullReads >= 3 * reads }
     }
 
     static let requestBytesMin: Int = 4 << 10
@@ -42,6 +44,8 @@ struct ReadCoalescer {
     private var plainRate: Double?
     private var coalescedRate: Double?
     private var periodCount: Int = 0
+    /// The gain that justifies waiting. Below 1 if latency does not suffer, because waiting saves CPU time.
+    private var requiredGain: Double = 1
 
     /// - Parameter outstanding: the requests without a response, including these.
     mutating func didRead(bytes: Int, requests: Int, outstanding: Int, now: Instant) {
@@ -50,6 +54,7 @@ struct ReadCoalescer {
             (period, targetBytes) = (Period(start: now), 0)
             return
         }
+        if requests == 0 { return }
         current.bytes += bytes
         current.requests += requests
         current.reads += 1
@@ -76,6 +81,7 @@ struct ReadCoalescer {
         let count = min(ended.depth, Self.targetBytesMax / ended.smallestRequest)
         guard ended.isSaturated, count >= 2 else { return }
         plainRate = Self.average(plainRate, rate)
+        requiredGain = ended.isAtClientLimit ? 0.9 : 1.03
         guard coalescesNext() else { return }
         // Slightly less, because requests differ by a few bytes.
         targetBytes = count * ended.smallestRequest - ended.smallestRequest / 16
@@ -85,10 +91,11 @@ struct ReadCoalescer {
     private mutating func coalescesNext() -> Bool {
         periodCount += 1
         guard let plainRate, let coalescedRate else { return true }
-        return (coalescedRate > 1.02 * plainRate) != periodCount.isMultiple(of: Self.probeInterval)
+        return (coalescedRate > requiredGain * plainRate) != periodCount.isMultiple(of: Self.probeInterval)
     }
 
     private static func average(_ old: Double?, _ sample: Double) -> Double {
-        old.map { $0 + (sample - $0) / 3 } ?? sample
+        // A stall of the disk or the client says nothing about either way.
+        old.map { $0 + (max(sample, 0.8 * $0) - $0) / 3 } ?? sample
     }
 }
