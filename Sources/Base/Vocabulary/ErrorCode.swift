@@ -142,7 +142,12 @@ package enum ErrorCode: Int16, Error, Sendable, CaseIterable {
     case controllerIdNotRegistered = 136
 
     /// Kafka's spelling: `NOT_LEADER_OR_FOLLOWER`.
-    package var name: String {
+    package var name: String { Self.names[rawValue] ?? spelling }
+
+    /// Reflection is slow, and one response can have an error for each of many partitions.
+    private static let names: [Int16: String] = Dictionary(uniqueKeysWithValues: allCases.map { ($0.rawValue, $0.spelling) })
+
+    private var spelling: String {
         var text = ""
         for character in "\(self)".unicodeScalars {
             if ("A"..."Z").contains(character) { text += "_" }

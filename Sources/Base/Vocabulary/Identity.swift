@@ -5,9 +5,11 @@ package struct BrokerID: Hashable, Comparable, Sendable, ExpressibleByIntegerLit
     @inlinable package init(_ value: Int32) { self.value = value }
     @inlinable package init(integerLiteral value: Int32) { self.value = value }
 
-    package static let none = BrokerID(-1)
+    @inlinable package static var none: BrokerID { BrokerID(-1) }
     package var description: String { String(value) }
 
+    // The synthesized operator cannot be inlined in other modules.
+    @inlinable package static func == (a: BrokerID, b: BrokerID) -> Bool { a.value == b.value }
     @inlinable package static func < (a: BrokerID, b: BrokerID) -> Bool { a.value < b.value }
 }
 
@@ -47,6 +49,8 @@ package struct UUID128: Hashable, Comparable, Sendable, CustomStringConvertible 
         self.high = high
         self.low = low
     }
+
+    @inlinable package static func == (a: UUID128, b: UUID128) -> Bool { a.high == b.high && a.low == b.low }
 
     /// All bits zero: no topic.
     package static let zero = UUID128(high: 0, low: 0)
