@@ -28,7 +28,7 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var topicIDs = TreeDictionary<ExactText, TopicID>()
     /// Names with `.` or `_`, spelled with `_` only: two that differ in nothing else would share metric names.
     package private(set) var collidingNames = TreeDictionary<ExactText, TopicID>()
-    package private(set) var partitions = TreeDictionary<TopicIDPartition, PartitionState>()
+    package private(set) var partitions = PartitionTable()
     package private(set) var brokers = TreeDictionary<BrokerID, BrokerRegistration>()
     package private(set) var configs = TreeDictionary<ConfigResource, TreeDictionary<String, String>>()
     private var configSpellings = ConfigSpellings()
@@ -74,12 +74,7 @@ package struct ClusterImage: Sendable, Equatable {
 
     /// A topic's partitions, by index.
     package func partitions(of topic: TopicState) -> [PartitionState] {
-        (0..<topic.partitionCount).map { index in
-            guard let state = partition(topic.id, index) else {
-                invariantFailed("\(topic.name)-\(index) of \(topic.partitionCount) is missing")
-            }
-            return state
-        }
+        Array(partitions.states(of: topic.id).prefix(Int(topic.partitionCount)))
     }
 
     /// The matching partitions of all topics, sorted by key.
@@ -88,8 +83,13 @@ package struct ClusterImage: Sendable, Equatable {
         where isIncluded: (TopicIDPartition, PartitionState) -> Bool
     ) -> [(key: TopicIDPartition, value: PartitionState)] {
         var found: [(key: TopicIDPartition, value: PartitionState)] = []
-        for entry in partitions where isIncluded(entry.key, entry.value) { found.append(entry) }
-        return found.sorted { $0.key < $1.key }
+        for id in partitions.topicIDs {
+            for (index, state) in partitions.states(of: id).enumerated() {
+                let key = TopicIDPartition(topic: id, partition: Int32(index))
+                if isIncluded(key, state) { found.append((key, state)) }
+            }
+        }
+        return found
     }
 
     /// All topics by name.
@@ -143,7 +143,7 @@ package struct ClusterImage: Sendable, Equatable {
         case .historyStarted(let started): history = started
         case .storageEpochSet(let directory, let epoch): storageEpochs[directory] = epoch
         case .partitionCreated(let key, let state): addPartition(key, state)
-        case .partitionChanged(let key, let change): changePartition(key, change)
+        case .partitionChanged(let key, let change): partitions.apply(change, to: key)
         case .configSet(let resource, let name, let value):
             if mayMergeEquivalentNames { configSpellings.insert(resource) }
             var values = config(resource)
@@ -188,9 +188,7 @@ package struct ClusterImage: Sendable, Equatable {
 
     private mutating func removeTopic(_ id: TopicID) {
         guard let topic = topics[id] else { invariantFailed("topic id \(id) does not exist") }
-        for index in 0..<topic.partitionCount {
-            partitions[TopicIDPartition(topic: id, partition: index)] = nil
-        }
+        partitions.removeTopic(id)
         topics[id] = nil
         topicIDs[topic.name] = nil
         configs[.topic(topic.name)] = nil
@@ -204,15 +202,6 @@ package struct ClusterImage: Sendable, Equatable {
         invariant(key.partition == topic.partitionCount, "partition \(key) does not follow \(topic.partitionCount) others")
         topic.partitionCount += 1
         topics[key.topic] = topic
-        partitions[key] = state
-    }
-
-    private mutating func changePartition(_ key: TopicIDPartition, _ change: PartitionChange) {
-        guard var state = partitions[key] else { invariantFailed("no partition \(key)") }
-        invariant(
-            change.partitionEpoch > state.partitionEpoch,
-            "\(key) partition epoch went back: \(state.partitionEpoch) -> \(change.partitionEpoch)")
-        state.apply(change)
-        partitions[key] = state
+        partitions.append(state, to: key.topic)
     }
 }

@@ -77,14 +77,11 @@ extension Controller {
         var draft = Draft(image)
         if !old.isShuttingDown {
             draft.add(.brokerShutdownStarted(id, epoch: epoch))
-            let image = draft.image
-            let touched = image.partitions { _, state in state.isr.contains(id) }
-            var rules = RulesByTopic(effective(image), restartedUnclean: nil)
-            for (key, state) in touched {
+            settlePartitions(of: image.partitions.topicIDs, in: &draft, isLast: true) { state in
+                state.isr.contains(id)
+            } isr: { state, rules in
                 let rest = state.isr.filter { $0 != id }
-                let topicRules = rules[key.topic]
-                let isCovered = rest.contains { topicRules.isLive($0, state.directory(on: $0) ?? .zero) }
-                if isCovered { settle(key, state, isr: rest, topicRules, in: &draft) }
+                return rest.contains { rules.isLive($0, state.directory(on: $0) ?? .zero) } ? rest : nil
             }
         }
         return MetadataDecision(records: draft.records, reply: .done, isAtomic: false)

@@ -3,20 +3,39 @@ package import Vocabulary
 
 // Which partitions change when brokers come and go.
 extension Controller {
-    /// Settles all partitions with a replica on `broker`, as the draft's brokers now stand.
+    /// Settles all partitions with a replica on `broker`, as the draft's brokers now stand. The draft's image does not
+    /// show the result, so this must be the command's last look at partitions.
     ///
     /// - Parameter leaves: whether its replica leaves the ISR.
     func settlePartitions(
         on broker: BrokerID, in draft: inout Draft, restartedUnclean: Bool = false,
-        leaves: (PartitionState) -> Bool
+        leaves: @escaping (PartitionState) -> Bool
     ) {
-        let touched = draft.image.partitions { _, state in
+        settlePartitions(of: draft.image.partitions.topicIDs, in: &draft, restartedUnclean: restartedUnclean ? broker : nil, isLast: true) { state in
             state.replicas.contains(broker) && (state.leader == .none || leaves(state))
+        } isr: { state, _ in
+            leaves(state) ? state.isr.filter { $0 != broker } : state.isr
         }
-        var rules = RulesByTopic(effective(draft.image), restartedUnclean: restartedUnclean ? broker : nil)
-        for (key, state) in touched {
-            let isr = leaves(state) ? state.isr.filter { $0 != broker } : state.isr
-            settle(key, state, isr: isr, rules[key.topic], in: &draft)
+    }
+
+    /// - Parameter isr: the new ISR of an included partition, or nil to leave it unchanged. It must not depend on the epochs.
+    func settlePartitions(
+        of topics: [TopicID], in draft: inout Draft, restartedUnclean: BrokerID? = nil, isLast: Bool = false,
+        where isIncluded: (PartitionState) -> Bool,
+        isr: @escaping (PartitionState, ElectionRules) -> [BrokerID]?
+    ) {
+        var rules = RulesByTopic(effective(draft.image), restartedUnclean: restartedUnclean)
+        for id in topics {
+            let states = draft.image.partitions.states(of: id)
+            guard let first = states.firstIndex(where: isIncluded) else { continue }
+            let topicRules = rules[id]
+            var cache = ElectionCache(topicRules) { isr($0, topicRules) }
+            for index in first..<states.count {
+                let state = states[index]
+                guard isIncluded(state), let change = cache.change(of: state) else { continue }
+                let record = MetadataRecord.partitionChanged(TopicIDPartition(topic: id, partition: Int32(index)), change)
+                if isLast { draft.addWithoutApplying(record) } else { draft.add(record) }
+            }
         }
     }
 
@@ -24,12 +43,10 @@ extension Controller {
     /// leaders that are eligible by an ISR that was too small and no longer is.
     func settlePartitions(onlyTopic name: String?, in draft: inout Draft) {
         let only = name.flatMap { draft.image.topicIDs[$0] }
-        let touched = draft.image.partitions { key, state in
-            (only == nil || only == key.topic) && (state.leader == .none || !state.eligibleLeaders.isEmpty)
-        }
-        var rules = RulesByTopic(effective(draft.image), restartedUnclean: nil)
-        for (key, state) in touched {
-            settle(key, state, isr: state.isr, rules[key.topic], in: &draft)
+        settlePartitions(of: only.map { [$0] } ?? draft.image.partitions.topicIDs, in: &draft) { state in
+            state.leader == .none || !state.eligibleLeaders.isEmpty
+        } isr: { state, _ in
+            state.isr
         }
     }
 

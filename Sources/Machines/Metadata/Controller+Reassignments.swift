@@ -73,7 +73,9 @@ extension Controller {
         var rules = RulesByTopic(configs, restartedUnclean: nil)
         var results: [PartitionAnswer] = []
         let asked = partitions ?? image.topicsByName.flatMap { topic in
-            (0..<topic.partitionCount).map { PartitionName(topic: topic.name, partition: $0) }
+            image.partitions.states(of: topic.id).enumerated().compactMap { index, state in
+                state.needsElection(unclean: unclean) ? PartitionName(topic: topic.name, partition: Int32(index)) : nil
+            }
         }
         for name in asked {
             do throws(MetadataError) {
@@ -97,7 +99,7 @@ extension Controller {
         guard let state = draft.image.partitions[key] else {
             throw MetadataError(.unknownTopicOrPartition, "No such partition as \(name.topic)-\(name.partition)")
         }
-        guard unclean ? state.leader == .none : state.leader != state.replicas[0] else {
+        guard state.needsElection(unclean: unclean) else {
             throw MetadataError(.electionNotNeeded, "Leader election not needed for topic partition.")
         }
         var electionRules = rules[topic]

@@ -17,6 +17,9 @@ struct Draft: ~Copyable {
         added.append(record)
     }
 
+    /// Adds a record that the rest of the command does not read, and so leaves `image` as it is.
+    mutating func addWithoutApplying(_ record: MetadataRecord) { added.append(record) }
+
     /// Applies a record now, and puts it behind all others: what follows from it is written before it, so that when only
     /// a part gets written, the command can be given again and does the rest. The two must commute.
     mutating func conclude(with record: MetadataRecord) {
@@ -40,5 +43,5 @@ struct Draft: ~Copyable {
     }
 
     var recordCount: Int { added.count + conclusion.count }
-    var records: [MetadataRecord] { added + conclusion }
+    var records: [MetadataRecord] { conclusion.isEmpty ? added : added + conclusion }
 }

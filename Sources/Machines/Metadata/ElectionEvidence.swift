@@ -31,6 +31,7 @@ struct ElectionEvidence: Sendable {
 
     /// Drops the reports that the record makes useless.
     mutating func prune(after record: MetadataRecord) {
+        if topics.isEmpty { return }
         switch record {
         case .topicDeleted(let id): topics[id] = nil
         case .partitionChanged(let key, let change) where change.leaderEpoch != nil:

@@ -9,7 +9,7 @@ package import Vocabulary
 /// - What is unknown, of type, version or bytes left over, is an error: skipping a fact would make images differ.
 extension MetadataRecord {
     package func encode() -> [UInt8] {
-        var out = FieldWriter()
+        var out = FieldWriter(capacity: 128)
         out.put(type: type)
         out.putVersion()
         switch self {

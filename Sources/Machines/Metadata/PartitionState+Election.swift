@@ -24,6 +24,9 @@ struct ElectionRules {
 }
 
 extension PartitionState {
+    /// Whether ElectLeaders has anything to do (KIP-460).
+    func needsElection(unclean: Bool) -> Bool { unclean ? leader == .none : leader != replicas[0] }
+
     /// This partition with another ISR, its leader chosen anew when the old one cannot go on.
     ///
     /// Who leads, in this order (KIP-966):

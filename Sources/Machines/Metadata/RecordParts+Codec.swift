@@ -136,13 +136,10 @@ extension PartitionChange {
     /// Which fields follow: bit 0 the leader epoch, then in the order of the lines below.
     func encode(to out: inout FieldWriter) {
         out.put(partitionEpoch)
-        let present = [
-            leaderEpoch != nil, leader != nil, isr != nil, eligibleLeaders != nil, lastKnownLeader != nil,
-            recovery != nil, replicas != nil, directories != nil, adding != nil, removing != nil,
-            uncleanEpoch != nil, inSyncLimit != nil,
-        ]
-        var mask: UInt64 = 0
-        for (bit, isPresent) in present.enumerated() where isPresent { mask |= 1 << UInt64(bit) }
+        func bit(_ number: UInt64, _ isPresent: Bool) -> UInt64 { isPresent ? 1 << number : 0 }
+        var mask = bit(0, leaderEpoch != nil) | bit(1, leader != nil) | bit(2, isr != nil) | bit(3, eligibleLeaders != nil)
+        mask |= bit(4, lastKnownLeader != nil) | bit(5, recovery != nil) | bit(6, replicas != nil) | bit(7, directories != nil)
+        mask |= bit(8, adding != nil) | bit(9, removing != nil) | bit(10, uncleanEpoch != nil) | bit(11, inSyncLimit != nil)
         out.put(varint: mask)
         if let leaderEpoch { out.put(leaderEpoch.value) }
         if let leader { out.put(leader) }
