@@ -106,18 +106,25 @@ struct BrokerLifecycle {
         for (index, entry) in loop.directories.enumerated() {
             // Logs that were never opened still need the recovery that they needed at the start.
             closed.append(([], loop.phase != .registering || entry.directory?.wasClean == true))
-            for partition in loop.upkeep.partitions(in: index) {
+            let open = loop.upkeep.partitions(in: index).compactMap { partition in
                 let (loops, log) = partition.shutDown()
                 loop.wake(loops, for: partition)
-                guard let log else { continue }
-                if close(log, of: partition) {
-                    closed[index].logs.append(
-                        (
-                            partition.id, partition.topicID,
-                            LogMarks(log, highWatermark: partition.highWatermark)
-                        ))
-                } else {
+                return log.map { (partition: partition, log: $0) }
+            }
+            if entry.disk.standing == .offline {
+                if !open.isEmpty { closed[index].isClean = false }
+                continue
+            }
+            for ((partition, log), error) in zip(open, LogCloser.close(open.map(\.log), on: entry.disk.disk))
+            {
+                if let error {
+                    loop.log(
+                        .error, "Failed to close a log cleanly; the next start recovers it.",
+                        partition.id.logFields + [("reason", "\(error)")])
                     closed[index].isClean = false
+                } else {
+                    let marks = LogMarks(log, highWatermark: partition.highWatermark)
+                    closed[index].logs.append((partition.id, partition.topicID, marks))
                 }
             }
         }
@@ -133,16 +140,5 @@ struct BrokerLifecycle {
                     [("log.dir", directory.disk.name), ("reason", "\(error)")])
             }
         }
-    }
-
-    private func close(_ log: Log, of partition: Partition) -> Bool {
-        if partition.disk.standing == .offline { return false }
-        do throws(LogError) { try log.close() } catch {
-            loop.log(
-                .error, "Failed to close a log cleanly; the next start recovers it.",
-                partition.id.logFields + [("reason", "\(error)")])
-            return false
-        }
-        return true
     }
 }

@@ -21,7 +21,7 @@ package final class Checkpoints: Sendable {
         /// Which cut was its last; 0: none in this life.
         var cut: UInt64 = 0
         /// And where the directory's journal stood then.
-        var cutAt: JournalPoint?
+        @Indirect var cutAt: JournalPoint? = nil
     }
 
     private struct Gone: Hashable {

@@ -128,7 +128,7 @@ extension Log {
     {
         CompactionPlan(
             reason: reason, segments: range.map { segments[$0].view(endOffset: endOffset(ofSegment: $0)) },
-            abortedIndexes: segments.map(\.aborted).filter { $0.count > 0 },
+            abortedIndexes: segments.compactMap(\.indexes.usedAborted).filter { $0.count > 0 },
             dirtyFrom: max(compaction.cleanOffset, startOffset),
             producers: producerStates.states.mapValues {
                 ($0.epoch, $0.lastOffset(committedBelow: highWatermark))

@@ -45,6 +45,7 @@ extension Log {
                 // It may be in the page cache only, and without it nobody knows whose the journal's entries are.
                 log.dirt.add(try disk.open(directory + "/" + LogPaths.metadata, .existing), temporary: true)
             }
+            log.active.releaseMissingIndexes()
             log.show()
             return (log, recovery.report)
         } catch let error as DiskError {

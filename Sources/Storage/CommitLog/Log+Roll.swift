@@ -20,7 +20,7 @@ extension Log {
             try old.seal(disk)
             old.index.dropTail()
             old.times.dropTail()
-            old.aborted.dropTail()
+            old.indexes.usedAborted?.dropTail()
             try takeSnapshot()
             for file in old.files { dirt.add(file) }
             segments.append(try Segment.create(disk, directory, endOffset, now: now))

@@ -101,6 +101,8 @@ extension Log {
             recoveryPoint = min(point, syncedOffset)
             try removeOldSnapshots()
         }
+        // An idle log would keep the capacity.
+        if dirt.inFlight.isEmpty { dirt.inFlight = [] }
         return syncedOffset
     }
 
@@ -139,12 +141,7 @@ extension Log {
     /// files. Waits for the disk. The log must not be used afterwards.
     package func close() throws(LogError) {
         do {
-            try cutBehindEnd()
-            if active.size > 0, active.mustSeal {
-                try prepareActive()
-                try active.seal(disk)
-                for file in active.files { dirt.add(file) }
-            }
+            try sealActive()
             try finishSyncs()
             try makeDurable()
         } catch {
@@ -152,5 +149,32 @@ extension Log {
         }
         reader.withdraw()
         for segment in segments { segment.close(disk) }
+    }
+
+    /// Writes what `close` would, for a caller that syncs the whole file system and then calls `allSyncsCompleted`.
+    /// - Returns: whether there is anything to sync.
+    package func beginClosingSync() throws(LogError) -> Bool {
+        do {
+            try sealActive()
+            _ = try beginSync(checkpoint: true)
+        } catch {
+            throw .disk(error)
+        }
+        return !dirt.inFlight.isEmpty
+    }
+
+    /// The targets of every sync in flight are on stable storage.
+    package func allSyncsCompleted() throws(LogError) {
+        for pending in dirt.inFlight {
+            do { try syncCompleted(number: pending.number) } catch { throw .disk(error) }
+        }
+    }
+
+    private func sealActive() throws(DiskError) {
+        try cutBehindEnd()
+        guard active.size > 0, active.mustSeal else { return }
+        try prepareActive()
+        try active.seal(disk)
+        for file in active.files { dirt.add(file) }
     }
 }

@@ -43,7 +43,7 @@ extension Log {
 
     /// The log ends at `offset`, or nothing is known for sure of what stands behind: markers from there on are forgotten.
     func forgetAborted(from offset: Offset) throws(DiskError) {
-        for segment in segments.reversed() where segment.aborted.count > 0 {
+        for segment in segments.reversed() where segment.abortedCount > 0 {
             // Its entries may never have been fsynced, so they are not read.
             if segment.baseOffset >= offset {
                 try segment.aborted.truncate(toCount: 0, disk)
@@ -57,7 +57,7 @@ extension Log {
 
     /// Looks up what `lastAborted` is to be.
     func findLastAborted() throws(DiskError) {
-        let last = segments.last { $0.aborted.count > 0 }
+        let last = segments.last { $0.abortedCount > 0 }
         lastAborted = try last?.aborted.last(disk)?.lastOffset ?? -1
     }
 

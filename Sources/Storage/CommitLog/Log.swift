@@ -31,7 +31,7 @@ package final class Log: @unchecked Sendable {
     /// The offsets of empty batches with a codec, each with the gap before it. Consumers skip them until they are rewritten.
     var unreadableBatches: [Range<Offset>] = []
     /// A file that is about to take the place of some segments.
-    var announcedCompaction: (path: String, entry: SegmentManifest.Entry)?
+    @Indirect var announcedCompaction: (path: String, entry: SegmentManifest.Entry)?
     /// Of all segments; deleted ones do not count, even while their files are there.
     package internal(set) var sizeBytes: Int64 = 0
 

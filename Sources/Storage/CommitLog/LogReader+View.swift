@@ -33,7 +33,7 @@ extension LogReader {
         /// How often something was taken from the log's end: a look-up that began before must not answer from another history.
         var cuts = 0
         /// The batch that was repaired last, while the bytes after it are still corrupt.
-        var partialRepair: (file: FileID, batch: Range<Int64>)?
+        @Indirect var partialRepair: (file: FileID, batch: Range<Int64>)?
 
         var endOffset: Offset { segments.last?.endOffset ?? 0 }
     }

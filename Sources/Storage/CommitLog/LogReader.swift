@@ -246,7 +246,7 @@ extension LogReader {
     func abortedIndexes(from segment: SegmentView, cuts: Int) throws(LogError) -> [AbortedIndex] {
         try view.withLock { view throws(LogError) in
             guard view.isOpen, view.cuts == cuts else { throw .stale }
-            return view.segments[view.segmentIndex(for: segment.baseOffset)...].map(\.aborted).filter { $0.count > 0 }
+            return view.segments[view.segmentIndex(for: segment.baseOffset)...].compactMap(\.indexes.usedAborted).filter { $0.count > 0 }
         }
     }
 

@@ -33,7 +33,7 @@ struct ManifestFiles {
     private let directory: String
     /// Oldest first.
     private var names: [Name] = []
-    private(set) var current: SegmentManifest?
+    @Indirect private(set) var current: SegmentManifest?
     /// Whether `load` could read the newest generation.
     private(set) var isNewestReadable = true
     /// The highest generation so far.
@@ -113,7 +113,10 @@ struct ManifestFiles {
         }
         appendPosition += Int64(bytes.count)
         appendsLeft -= 1
-        current?.extend(with: tail)
+        // Taken out first, so that the entries are not copied.
+        var extended = current.take()
+        extended?.extend(with: tail)
+        current = extended
         return opened
     }
 
@@ -189,7 +192,7 @@ extension Log {
         // The metadata log has no checkpoints; the quorum verifies it.
         guard checkpoints != nil else { return }
         // The recovery point says all there is to say about most small logs.
-        let isTrivial = segments.count == 1 && active.baseOffset == 0 && active.aborted.count == 0
+        let isTrivial = segments.count == 1 && active.baseOffset == 0 && active.abortedCount == 0
         if isTrivial, manifest.firstOffset == nil { return }
         guard let entries = try manifestEntries(from: 0) else {
             dirt.isDirectoryDirty = true

@@ -70,7 +70,7 @@ struct Recovery {
     /// A `.txnindex` has no checksum. The zeros that a power loss can leave in it would hide committed records of producer 0.
     private func hasInvalidAbortedEntry() throws(DiskError) -> Bool {
         var isInvalid = false
-        for (index, segment) in segments.enumerated() where segment.aborted.count > 0 {
+        for (index, segment) in segments.enumerated() where segment.abortedCount > 0 {
             var previous = segment.baseOffset.value - 1
             let end = log.endOffset(ofSegment: index).value
             try segment.aborted.forEach(disk) { entry in
@@ -83,7 +83,7 @@ struct Recovery {
 
     private mutating func loadTransactions(lacksAborted: Bool) throws {
         let lacksAborted = try lacksAborted || hasInvalidAbortedEntry()
-        if lacksAborted || !inventory.swapped.isEmpty || !inventory.compacted.isEmpty || segments.contains(where: \.aborted.isDamaged) {
+        if lacksAborted || !inventory.swapped.isEmpty || !inventory.compacted.isEmpty || segments.contains(where: { $0.indexes.usedAborted?.isDamaged == true }) {
             try log.rebuildAborted(now: now)
             // These entries are below the recovery point, so no later recovery would find them again.
             _ = try log.active.flushAborted(disk)

@@ -32,7 +32,7 @@ package struct RemovalHistory: Equatable, Sendable {
 
     package private(set) var mark = Mark()
     /// The source from which this log was last copied from its start.
-    private var source: Source?
+    @Indirect private var source: Source?
 
     /// Whether a log that ends at `end` gets every tombstone and marker that it needs from `leader`.
     package func canContinue(at end: Offset, from leader: Source) -> Bool {

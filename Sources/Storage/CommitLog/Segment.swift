@@ -5,13 +5,15 @@ import Vocabulary
 /// One piece of the log: a file of batches, and its two indexes. The last segment of a log is the active one.
 final class Segment {
     let baseOffset: Offset
-    let directory: String
+    var directory: String { indexes.directory }
     let log: FileID
     var size: Int64
-    let index: OffsetIndex
-    let times: TimeIndex
+    private(set) var indexes: SegmentIndexes
+    var index: OffsetIndex { indexes.offsets }
+    var times: TimeIndex { indexes.times }
     /// Has a file only where there are any.
-    let aborted: AbortedIndex
+    var aborted: AbortedIndex { indexes.aborted }
+    var abortedCount: Int { indexes.usedAborted?.count ?? 0 }
     /// Bytes since the last index entry.
     var bytesSinceEntry = 0
     /// -1 when no batch has a timestamp; right only once `areTimesKnown`.
@@ -37,12 +39,10 @@ final class Segment {
         now: Timestamp
     ) {
         self.baseOffset = baseOffset
-        self.directory = directory
         self.log = log
         self.size = size
-        index = OffsetIndex(path: LogPaths.file(directory, baseOffset, ".index") + suffix, isNew: isNew)
-        times = TimeIndex(path: LogPaths.file(directory, baseOffset, ".timeindex") + suffix, isNew: isNew)
-        aborted = AbortedIndex(path: LogPaths.file(directory, baseOffset, ".txnindex") + suffix, isNew: !hasAborted)
+        invariant(suffix.isEmpty || suffix == LogPaths.cleaned, "unknown segment suffix \(suffix)")
+        indexes = SegmentIndexes(directory: directory, baseOffset: baseOffset, isCleaned: !suffix.isEmpty, isNew: isNew, hasAborted: hasAborted)
         maxTimestampOffset = baseOffset
         areTimesKnown = isNew
         createdAt = now
@@ -74,11 +74,18 @@ final class Segment {
     }
 
     /// All that are open by now.
-    var files: [FileID] { [log, index.file, times.file, aborted.file].compactMap { $0 } }
+    var files: [FileID] { [log] + indexes.files }
+
+    /// Frees the indexes that recovery has looked for and not found. Readers must not know the segment yet.
+    func releaseMissingIndexes() {
+        guard size == 0, indexes.files.isEmpty else { return }
+        indexes = SegmentIndexes(directory: directory, baseOffset: baseOffset, isNew: true)
+    }
 
     /// - Returns: whether the file is new.
     func flushAborted(_ disk: any Disk) throws(DiskError) -> Bool {
-        aborted.count > 0 || aborted.file != nil ? try aborted.flush(disk) : false
+        guard let aborted = indexes.usedAborted else { return false }
+        return aborted.count > 0 || aborted.file != nil ? try aborted.flush(disk) : false
     }
 
     var path: String { LogPaths.file(directory, baseOffset, ".log") }
@@ -165,7 +172,7 @@ final class Segment {
 
     var mark: Mark {
         Mark(
-            size: size, indexCount: index.count, timesCount: times.count, abortedCount: aborted.count, bytesSinceEntry: bytesSinceEntry,
+            size: size, indexCount: index.count, timesCount: times.count, abortedCount: abortedCount, bytesSinceEntry: bytesSinceEntry,
             maxTimestamp: maxTimestamp, maxTimestampOffset: maxTimestampOffset,
             firstTimestamp: firstTimestamp,
             lastTimeEntry: lastTimeEntry)
@@ -186,7 +193,7 @@ final class Segment {
 
     /// Whether `seal` would change anything.
     var mustSeal: Bool {
-        reservedUpTo != 0 || !index.isFlushed || !times.isFlushed || !aborted.isFlushed
+        reservedUpTo != 0 || !index.isFlushed || !times.isFlushed || indexes.usedAborted?.isFlushed == false
             || areTimesKnown && maxTimestamp > lastTimeEntry
     }
 
@@ -202,8 +209,6 @@ final class Segment {
 
     func close(_ disk: any Disk) {
         disk.close(log)
-        index.close(disk)
-        times.close(disk)
-        aborted.close(disk)
+        indexes.close(disk)
     }
 }

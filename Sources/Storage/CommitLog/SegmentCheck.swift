@@ -135,7 +135,7 @@ struct SegmentCheck {
             guard let manifest else {
                 return segment.size > 0 && !inventory.indexes.contains(segment.baseOffset)
             }
-            return segment.aborted.count < manifest[segment.baseOffset]?.abortedCount ?? 0
+            return segment.abortedCount < manifest[segment.baseOffset]?.abortedCount ?? 0
         }
     }
 }

@@ -61,7 +61,8 @@ struct SegmentManifest: Equatable {
 extension SegmentManifest.Entry {
     /// - Parameter end: nil for the active segment.
     init(_ segment: Segment, end: Offset?, _ disk: any Disk) throws(DiskError) {
-        self.init(baseOffset: segment.baseOffset, abortedCount: segment.aborted.flushedCount)
+        self.init(
+            baseOffset: segment.baseOffset, abortedCount: segment.indexes.usedAborted?.flushedCount ?? 0)
         guard let end else { return }
         try segment.index.open(disk)
         try segment.times.open(disk)

@@ -4,11 +4,8 @@ import Vocabulary
 /// A segment as readers see it: what may be read of it, and what says where things lie.
 struct SegmentView: Sendable {
     let baseOffset: Offset
-    let directory: String
     let log: FileID
-    let index: OffsetIndex
-    let times: TimeIndex
-    let aborted: AbortedIndex
+    let indexes: SegmentIndexes
     /// Where its offsets end, at the latest: at the next segment's, or the log's end.
     var endOffset: Offset
     /// Bytes that may be read. Behind them the log may be writing.
@@ -16,13 +13,16 @@ struct SegmentView: Sendable {
     /// -1 when no batch has a timestamp; nil: not known yet.
     var maxTimestamp: Int64?
 
+    var directory: String { indexes.directory }
+    var index: OffsetIndex { indexes.offsets }
+    var times: TimeIndex { indexes.times }
     var path: String { LogPaths.file(directory, baseOffset, ".log") }
 }
 
 extension Segment {
     func view(endOffset: Offset) -> SegmentView {
         SegmentView(
-            baseOffset: baseOffset, directory: directory, log: log, index: index, times: times, aborted: aborted,
+            baseOffset: baseOffset, log: log, indexes: indexes,
             endOffset: endOffset, size: size, maxTimestamp: areTimesKnown ? maxTimestamp : nil)
     }
 }
