@@ -155,11 +155,10 @@ package struct LeaderReplica: Sendable {
         isProposing = false
         wasExpansionRefused = false
         pauseMs = Self.pauseMinMs
-        followers = ids.sorted().map { id in
-            var follower = followers.first { $0.id == id } ?? Follower(id: id)
-            follower.standing = isr.contains(id) ? .inSync : .out
-            return follower
+        if followers.count != ids.count || !followers.allSatisfy({ ids.contains($0.id) }) {
+            followers = ids.sorted().map { id in followers.first { $0.id == id } ?? Follower(id: id) }
         }
+        for i in followers.indices { followers[i].standing = isr.contains(followers[i].id) ? .inSync : .out }
     }
 
     private mutating func reported(by id: BrokerID, _ report: FollowerReport, at now: Instant) -> [Effect] {
@@ -217,6 +216,11 @@ package struct LeaderReplica: Sendable {
 
     /// One that is in sync lacks records, or one that has them all is not: it is to be looked at again, since time alone may change that.
     package var isUnsettled: Bool { followers.contains { $0.standing == .inSync ? isLagging($0) : $0.report.isBrokerActive && joins($0) || $0.pace.isAwaited } }
+
+    /// Whether these are the followers, and all have every record. `replicatedOffset` then does not depend on the ISR.
+    package func areCaughtUp(_ ids: [BrokerID]) -> Bool {
+        !ids.isEmpty && ids.count == followers.count && followers.allSatisfy { ids.contains($0.id) && !isLagging($0) }
+    }
 
     /// How many records the slowest follower lacks.
     package var lagMax: Int64 { followers.map { max(0, endOffset - $0.report.end) }.max() ?? 0 }

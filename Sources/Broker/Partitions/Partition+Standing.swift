@@ -110,8 +110,10 @@ extension Partition {
 
         private mutating func applyISR(of state: PartitionState) -> UInt64 {
             let (followers, isr) = (state.replicas.filter { $0 != own }, state.isr.filter { $0 != own })
-            // Followers are woken because `replicatedOffset` may have changed.
-            return step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit)) | takeGrowthLoops()
+            let (wasIdle, before) = (replicas?.areCaughtUp(followers) ?? false, highWatermark)
+            let wake = step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
+            // Followers are woken if `replicatedOffset` may have changed.
+            return wasIdle && highWatermark == before ? wake : wake | takeGrowthLoops()
         }
 
         /// Completes a proposal that an older controller granted without a new partition epoch. Other grants take effect in `become`.

@@ -15,6 +15,8 @@ final class FetchSession {
     /// The epoch that the next request must carry.
     var nextEpoch: Int32 = 1
     var lastUsed: Instant
+    /// The broker epoch of the follower that opened it, or -1.
+    var replicaEpoch: Int64 = -1
     /// As the cache has counted it.
     fileprivate(set) var countedPartitions = 0
 
@@ -59,6 +61,14 @@ struct FetchSessionCache {
         if partitionCount <= Self.partitionsMax { return true }
         _ = remove(session.id)
         return false
+    }
+
+    /// The sessions that followers opened before they last registered, sorted. They are never used again.
+    func abandoned(currentEpoch: (BrokerID) -> Int64?) -> [Int32] {
+        sessions.values.filter { session in
+            guard let follower = session.set.follower, session.replicaEpoch >= 0 else { return false }
+            return session.replicaEpoch < currentEpoch(follower) ?? -1
+        }.map(\.id).sorted()
     }
 
     /// Makes room for one more, if a session has gone unused for long.

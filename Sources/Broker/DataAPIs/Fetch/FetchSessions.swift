@@ -1,4 +1,7 @@
+import HashTreeCollections
 import Loops
+import Metadata
+import Partitions
 import Requests
 import Vocabulary
 
@@ -59,12 +62,17 @@ final class FetchSessions {
     private func create(
         for request: FetchRequestFrame, of owner: Principal, usesIDs: Bool, follower: BrokerID?
     ) -> FetchSession? {
+        if follower != nil {
+            let brokers = loop.topology.image.brokers
+            for id in cache.abandoned(currentEpoch: { brokers[$0]?.epoch }) { close(id) }
+        }
         if let evicted = cache.evict(now: loop.now) { watches.removeAll(of: evicted.set) }
         let now = loop.now
         guard
             let session = cache.create(
                 owner: owner, usesIDs: usesIDs, follower: follower, now: now, using: &loop.random)
         else { return nil }
+        session.replicaEpoch = request.replicaEpoch
         for partition in request.partitions { _ = session.set.set(partition) }
         scheduleEviction()
         return cache.hasRoom(for: session) ? session : nil

@@ -38,6 +38,8 @@ package final class ReplicaFetcher: PartitionObserver {
     /// The sessions that may have a request to send.
     private var queued: [LeaderSession] = []
     private var stalls: ReplicationStalls = ReplicationStalls()
+    /// The partitions that all requests so far have named. For tests.
+    private(set) var requestedPartitions: Int = 0
 
     package init(loop: LoopEnvironment, writer: PartitionWriter, peers: PeerConnections) {
         self.loop = loop
@@ -110,6 +112,7 @@ package final class ReplicaFetcher: PartitionObserver {
         for session in queued {
             session.isQueued = false
             while let (call, number) = session.nextRequest(by: loop.nodeID, epoch: epoch, loop: loop.id) {
+                requestedPartitions += call.entries.count
                 let purpose: PeerPurpose = session.catchesUp ? .catchUp : .replication
                 peers.send(call, to: session.leader, for: purpose, waitMs: call.limits.waitMs) {
                     [unowned self] in
