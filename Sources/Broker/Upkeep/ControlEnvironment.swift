@@ -7,6 +7,8 @@ package import Vocabulary
 ///
 /// It outlives the parts, so the closures that they leave with it capture them as `unowned`.
 package final class ControlEnvironment {
+    /// By the index of the data loop.
+    private var wakeUps: [Int: [Partition]] = [:]
     enum Phase {
         /// The broker waits for its registration, and has opened no logs.
         case registering
@@ -78,7 +80,14 @@ package final class ControlEnvironment {
             rest &= rest - 1
             invariant(
                 index < broker.config.dataLoops, "unknown data loop \(index) is waiting for \(partition.id)")
-            post(.data(.advanced([partition]), to: LoopID(index)))
+            wakeUps[index, default: []].append(partition)
+        }
+    }
+
+    /// Posts one message per data loop, because a failover wakes all partitions at once.
+    func postWakeUps() {
+        for index in wakeUps.keys.sorted() {
+            post(.data(.advanced(wakeUps.removeValue(forKey: index) ?? []), to: LoopID(index)))
         }
     }
 }

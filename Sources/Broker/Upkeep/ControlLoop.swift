@@ -73,12 +73,13 @@ package final class ControlLoop {
         let hasRetries = services.roles.hasRetries || services.provisioner.hasRetries
         return [
             services.controller.nextDeadline, services.mover.resumesAt, services.deleter.nextWake,
-            services.losses.nextReport,
+            services.losses.nextReport, services.provisioner.nextWake,
             hasRetries ? now.instant.adding(milliseconds: BusyPartitions.retryMs) : services.syncer.retryAt,
         ].reduce(loop.upkeep.nextTick, Instant.earliest)
     }
 
     package func takeOutbound() -> [LoopEffect] {
+        loop.postWakeUps()
         services.leaderChanges.post()
         return loop.turn.takeEffects()
     }
@@ -128,7 +129,7 @@ package final class ControlLoop {
     }
 
     private func apply(_ records: [MetadataRecord], _ image: ClusterImage, _ offset: Offset) {
-        if loop.phase != .registering { services.health.countChanges(records) }
+        let previous = loop.image
         (loop.image, loop.imageOffset) = (image, offset)
         if loop.phase == .registering { return services.loader.noteChanges(records) }
         loop.broker.topology.update { $0.image = image }
@@ -137,9 +138,11 @@ package final class ControlLoop {
             services.reconciler.noteDefaultsChanged()
         }
         services.reconciler.noteChanges(records)
-        services.health.logBrokerChanges(records)
         services.losses.noteChanges(records)
         imageChanged()
+        // Last, so that new leaders do not wait for it.
+        services.health.countChanges(records, since: previous)
+        services.health.logBrokerChanges(records)
     }
 
     private func apply(snapshot image: ClusterImage) {

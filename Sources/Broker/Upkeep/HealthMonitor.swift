@@ -18,7 +18,6 @@ final class HealthMonitor {
     /// As of the last `measure`.
     var hasUnderReplicatedPartitions: Bool { counted.health.underReplicated > 0 }
 
-    /// Scans the partitions only if the metadata has changed.
     func measure() -> ClusterHealth {
         let image = loop.image
         // Readiness latches even if nothing polls /ready.
@@ -34,29 +33,24 @@ final class HealthMonitor {
 
     private func countPartitions(in image: ClusterImage) -> ClusterHealth {
         var health = ClusterHealth()
-        var inSyncMins: [TopicID: Int] = [:]
-        for (key, state) in image.partitions {
-            health.count(state)
-            if state.isr.count >= state.replicas.count { continue }
-            let inSyncMin =
-                inSyncMins[key.topic]
-                ?? loop.configs.config(of: image.topics[key.topic]?.name ?? "", in: image).minInSyncReplicas
-            inSyncMins[key.topic] = inSyncMin
-            if state.isr.count < min(state.requiredInSync(inSyncMin), state.replicas.count) {
-                health.underMinISR += 1
-            }
+        let counts = image.partitions.health
+        (health.leaderless, health.underReplicated, health.moving) = (
+            counts.leaderless, counts.underReplicated, counts.moving
+        )
+        health.underMinISR = image.partitions.countUnderMinISR { id in
+            loop.configs.config(of: image.topics[id]?.name ?? "", in: image).minInSyncReplicas
         }
         return health
     }
 
-    /// Must be called before the image includes the records.
-    func countChanges(_ records: [MetadataRecord]) {
+    /// - Parameter image: from before the records.
+    func countChanges(_ records: [MetadataRecord], since image: ClusterImage) {
         for case .partitionChanged(let key, let change) in records {
             if let leader = change.leader, leader != .none { changes.elections += 1 }
             if change.isUncleanElection { changes.uncleanElections += 1 }
-            guard let isr = change.isr, let before = loop.image.partitions[key]?.isr else { continue }
-            if isr.count < before.count { changes.isrShrinks += 1 }
-            if isr.count > before.count { changes.isrExpands += 1 }
+            guard let isr = change.isr, let before = image.partitions.isrCount(of: key) else { continue }
+            if isr.count < before { changes.isrShrinks += 1 }
+            if isr.count > before { changes.isrExpands += 1 }
         }
     }
 
@@ -74,8 +68,8 @@ final class HealthMonitor {
     }
 
     private func logFencing(of id: BrokerID) {
-        var affected = ClusterHealth()
-        for state in loop.image.partitions.values where state.replicas.contains(id) { affected.count(state) }
+        var affected = PartitionHealth()
+        for state in loop.image.partitions.values where state.replicas.contains(id) { affected.add(state) }
         loop.log(
             .warning, "A broker was fenced because it stopped or is unreachable.",
             [
@@ -101,13 +95,5 @@ final class HealthMonitor {
         loop.log(
             .error, "Several brokers advertise the same address and cannot forward requests to each other.",
             [("broker.ids", names), ("reason", PeerRoutes.advice("brokers \(names)"))])
-    }
-}
-
-extension ClusterHealth {
-    fileprivate mutating func count(_ state: PartitionState) {
-        if state.leader == .none { leaderless += 1 }
-        if state.isMoving { moving += 1 }
-        if state.isr.count < state.replicas.count { underReplicated += 1 }
     }
 }

@@ -42,6 +42,9 @@ struct LogReporter {
     }
 
     mutating func note(_ records: [MetadataRecord], in image: ClusterImage) {
+        if image.partitions.health.leaderless == 0, watched.isEmpty, refusals.isEmpty, losses.isEmpty {
+            return
+        }
         for record in records {
             switch record {
             case .partitionChanged(let key, _): watch(key, in: image)

@@ -112,6 +112,9 @@ struct DirectoryOrders {
         }
     }
 
+    /// Whether orders are queued besides those that are running.
+    var hasBacklog: Bool { queues.contains { !$0.waiting.isEmpty } }
+
     /// The next work for an idle disk.
     mutating func takeNext(now: Moment) -> DirectoryWork? {
         guard let index = queues.firstIndex(where: { $0.running == nil && !$0.waiting.isEmpty }) else { return nil }
@@ -132,6 +135,7 @@ struct DirectoryOrders {
             claims[order.partition] = nil
             for blocked in claim.blocked { add(blocked) }
         }
+        if claims.isEmpty { claims = [:] }  // Frees its capacity.
     }
 
     func isStalled(_ disk: BrokerDisk, at now: Instant) -> Bool {

@@ -50,14 +50,16 @@ final class HostedTopics {
 
     // MARK: - The reconciler's queue
 
-    /// The next topic to reconcile, and its changed partitions. Nil partitions: all.
-    var nextChanged: (id: TopicID, partitions: [Int32]?)? {
-        queue.first.map { ($0, queue.partitions(of: $0)) }
+    /// The next topic to reconcile, and its partitions that have changed since the last call. Nil partitions: all.
+    func takeNextChanged() -> (id: TopicID, partitions: [Int32]?)? {
+        guard let id = queue.first else { return nil }
+        return (id, queue.takePartitions(of: id))
     }
     var hasChanges: Bool { !queue.isEmpty }
 
     func markChanged(_ id: TopicID) { queue.add(id) }
-    func markChanged(_ id: TopicID, partition: Int32) { queue.add(id, partition: partition) }
+    func markChanged(_ id: TopicID, partition: Int32) { queue.add(id, partitions: [partition]) }
+    func markChanged(_ id: TopicID, partitions: [Int32]) { queue.add(id, partitions: partitions) }
     /// The topic's directory operations have ended.
     func markReady(_ id: TopicID) { queue.addAgain(id) }
     func dequeueChanged() { queue.removeFirst() }

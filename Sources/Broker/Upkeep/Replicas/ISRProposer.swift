@@ -4,6 +4,9 @@ import Vocabulary
 
 /// Sends the ISR changes of local leaders to the controller, and applies its responses (KIP-497).
 final class ISRProposer {
+    /// The controller decides a command on the Raft thread, while heartbeats wait.
+    private static let proposalsPerCommand: Int = 1000
+
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private let roles: ReplicaRoles
@@ -19,11 +22,17 @@ final class ISRProposer {
 
     func add(_ proposal: PartitionProposal) { queued.append(proposal) }
 
-    /// Sends all proposals of a turn as one command.
+    /// Sends the proposals of a turn, in few commands.
     func flush() {
         if queued.isEmpty { return }
-        let proposals = queued
+        let all = queued
         queued = []
+        for start in stride(from: 0, to: all.count, by: Self.proposalsPerCommand) {
+            propose(Array(all[start...].prefix(Self.proposalsPerCommand)))
+        }
+    }
+
+    private func propose(_ proposals: [PartitionProposal]) {
         submit(proposals) { [unowned self] results, wasRetried in
             var uncertain: [PartitionProposal] = []
             for (proposal, result) in zip(proposals, results) {

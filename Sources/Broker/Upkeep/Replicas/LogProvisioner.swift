@@ -16,6 +16,7 @@ final class LogProvisioner {
     private var orders: DirectoryOrders = DirectoryOrders()
     private var removals: DirectoryRemovals = DirectoryRemovals()
     private var busy: BusyPartitions = BusyPartitions()
+    private var created: NewReplicas = NewReplicas()
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor, roles: ReplicaRoles,
@@ -31,6 +32,7 @@ final class LogProvisioner {
     }
 
     var hasRetries: Bool { !busy.isEmpty }
+    var nextWake: Instant? { created.deadline }
 
     func isStalled(_ disk: BrokerDisk) -> Bool { orders.isStalled(disk, at: loop.now) }
 
@@ -64,8 +66,14 @@ final class LogProvisioner {
 
     func retry() { if !busy.isEmpty { for order in busy.takeUnblockedOrders() { orders.add(order) } } }
 
-    /// Starts the queued operations of each idle disk.
+    /// Starts the queued operations of each idle disk, and the replicas that are due.
     func start() {
+        let (sync, fetch) = created.takeDue(at: loop.now, isBusy: orders.hasBacklog) { id in
+            topics[id]?.beingMade.count ?? 0 > Reconciler.stepsPerSlice
+        }
+        // Makes the directories durable now, so that neither the first produce nor a shutdown waits for that.
+        for partition in sync { syncer.sync(partition) }
+        for partition in fetch { roles.startFetching(partition) }
         while let work = orders.takeNext(now: loop.turn.now) {
             loop.work.run(work) { [unowned self] in finish(work) }
         }
@@ -95,7 +103,10 @@ final class LogProvisioner {
                 }
             }
             topic.ordersLeft -= 1
-            if topic.ordersLeft == 0 { topics.markReady(topic.id) }
+            guard topic.ordersLeft == 0 else { continue }
+            // Frees its capacity.
+            if topic.beingMade.isEmpty { topic.beingMade = [:] }
+            topics.markReady(topic.id)
         }
     }
 
@@ -109,8 +120,7 @@ final class LogProvisioner {
         // It may have been reassigned again meanwhile.
         topics.markChanged(topic.id, partition: index)
         if partition.offlineReason != nil { return }
-        // Makes the directory durable now, so that neither the first produce nor a shutdown waits for that.
-        syncer.sync(partition)
+        created.add(partition, at: loop.now)
         guard old != nil else { return }
         loop.log(
             .info, "A partition that failed to start earlier is now online.",
@@ -149,7 +159,9 @@ final class LogProvisioner {
             id: id, topicID: topic.id, disk: disk, log: log,
             highWatermark: order.directory.checkpoints.marks(of: id, topic.id).highWatermark ?? 0,
             writeCaching: topic.config.writeCaching, inSyncMin: topic.config.minInSyncReplicas)
-        if let state = loop.image.partition(topic.id, id.partition) { roles.assign(state, to: partition) }
+        if let state = loop.image.partition(topic.id, id.partition) {
+            roles.assign(state, to: partition, isNew: true)
+        }
         return partition
     }
 

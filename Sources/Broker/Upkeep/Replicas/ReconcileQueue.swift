@@ -7,7 +7,7 @@ struct ReconcileQueue {
     private var queue: [TopicID] = []
     private var head = 0
     /// Nil: all partitions are to be looked at.
-    private var queued = [TopicID: Set<Int32>?]()
+    private var queued = [TopicID: [Int32]?]()
 
     var isEmpty: Bool { head == queue.count }
     var first: TopicID? { isEmpty ? nil : queue[head] }
@@ -19,17 +19,11 @@ struct ReconcileQueue {
         if queued.updateValue(nil, forKey: topic) == nil { queue.append(topic) }
     }
 
-    /// That partition of it is.
-    mutating func add(_ topic: TopicID, partition: Int32) {
-        switch queued[topic] {
-        case nil:
-            queued.updateValue([partition], forKey: topic)
-            queue.append(topic)
-        case .some(.some(var partitions)):
-            partitions.insert(partition)
-            queued.updateValue(partitions, forKey: topic)
-        case .some(nil): break
-        }
+    /// These partitions of it are.
+    mutating func add(_ topic: TopicID, partitions: [Int32]) {
+        addAgain(topic)
+        // In place: a copy for each call would be quadratic.
+        queued[topic]??.append(contentsOf: partitions)
     }
 
     /// It may be whole now. None of its partitions has changed.
@@ -39,8 +33,13 @@ struct ReconcileQueue {
         queue.append(topic)
     }
 
-    /// Which partitions have changed; nil: any.
-    func partitions(of topic: TopicID) -> [Int32]? { queued[topic].flatMap { $0?.sorted() } }
+    /// The partitions that have changed since the last call; nil: any. The topic stays queued.
+    mutating func takePartitions(of topic: TopicID) -> [Int32]? {
+        guard let changed = queued.updateValue([], forKey: topic) ?? nil else { return nil }
+        var unique: [Int32] = []
+        for index in changed.sorted() where index != unique.last { unique.append(index) }
+        return unique
+    }
 
     mutating func removeFirst() {
         queued[queue[head]] = nil

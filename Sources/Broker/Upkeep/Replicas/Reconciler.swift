@@ -22,6 +22,9 @@ final class Reconciler {
     static let stepsPerSlice: Int = 64
     /// Most topics need no step.
     private static let topicsPerSlice: Int = 1024
+    private static let unknownDirectories: [UUID128] = [
+        ReplicaDirectory.emptied, ReplicaDirectory.lost, ReplicaDirectory.unassigned,
+    ]
 
     private let loop: ControlEnvironment
     private let topics: HostedTopics
@@ -53,11 +56,25 @@ final class Reconciler {
 
     /// Queues the topics that the records affect.
     func noteChanges(_ records: [MetadataRecord]) {
+        // Consecutive changes of one topic are queued together.
+        var run: (topic: TopicID, partitions: [Int32]) = (.zero, [])
+        func endRun() {
+            if run.partitions.isEmpty { return }
+            if topics[run.topic] == nil { topics.markChanged(run.topic) }
+            topics.markChanged(run.topic, partitions: run.partitions)
+            run.partitions = []
+        }
+        defer { endRun() }
         for record in records {
+            if case .partitionChanged(let key, _) = record {
+                if key.topic != run.topic { endRun() }
+                run.topic = key.topic
+                run.partitions.append(key.partition)
+                continue
+            }
+            endRun()
             switch record {
-            case .partitionChanged(let key, _) where topics[key.topic] != nil:
-                topics.markChanged(key.topic, partition: key.partition)
-            case .partitionCreated(let key, _), .partitionChanged(let key, _): topics.markChanged(key.topic)
+            case .partitionCreated(let key, _): topics.markChanged(key.topic)
             case .topicCreated(let id, let name, _):
                 topics.markChanged(id)
                 loop.log(.info, "Created a topic.", [("topic", name), ("topic.id", id.description)])
@@ -90,7 +107,7 @@ final class Reconciler {
         defer { provisioner.start() }
         var steps = Self.stepsPerSlice
         for _ in 0..<Self.topicsPerSlice {
-            guard steps > 0, let (id, partitions) = topics.nextChanged else { return }
+            guard steps > 0, let (id, partitions) = topics.takeNextChanged() else { return }
             let progress =
                 loop.image.topics[id].map { reconcile($0, partitions, &steps) } ?? delete(id, &steps)
             if progress == .interrupted { return }
@@ -108,11 +125,11 @@ final class Reconciler {
             for case let partition? in topic.partitions { roles.apply(config, to: partition) }
         }
         var assigned: [DirectoryAssignment] = []
+        let states = loop.image.partitions.states(of: topic.id)
         for index in changed ?? Array(0..<Int32(topic.partitions.count))
-        where Int(index) < topic.partitions.count {
-            guard let wanted = loop.image.partition(topic.id, index) else { continue }
+        where Int(index) < min(topic.partitions.count, states.count) {
             if let partition = topic.partitions[Int(index)] {
-                reconcile(partition, of: topic, with: wanted, &assigned)
+                reconcile(partition, of: topic, with: states[Int(index)], &assigned)
             } else if topic.beingMade[index] == nil {
                 create(index, of: topic, &assigned)
             }
@@ -149,8 +166,7 @@ final class Reconciler {
         guard state.replicas.contains(own) else { return removeReassigned(partition, of: topic) }
         roles.assign(state, to: partition)
         // A re-created replica may report its directory once the partition has a leader.
-        let unknown = [ReplicaDirectory.emptied, ReplicaDirectory.lost, ReplicaDirectory.unassigned]
-        if state.directory(on: own).map(unknown.contains) == true, state.leader != .none,
+        if state.directory(on: own).map(Self.unknownDirectories.contains) == true, state.leader != .none,
             partition.offlineReason == nil
         {
             assigned.append(DirectoryAssignment(partition))

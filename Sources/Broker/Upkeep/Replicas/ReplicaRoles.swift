@@ -23,16 +23,19 @@ final class ReplicaRoles {
 
     var hasRetries: Bool { !busy.isEmpty }
 
-    func assign(_ state: PartitionState, to partition: Partition) {
-        let (before, ledBefore) = (partition.place, partition.epochLed)
+    /// - Parameter isNew: the replica does not fetch until `startFetching`.
+    func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
+        let before = partition.leadership
         guard let loops = partition.become(state, on: loop.nodeID) else {
             return busy.deferState(state, of: partition)
         }
         loop.wake(loops, for: partition)
-        let (after, led) = (partition.place, partition.epochLed)
-        if before?.leader != after?.leader || before?.leaderEpoch != after?.leaderEpoch {
+        let after = partition.leadership
+        if before == after { return }
+        if !isNew, before.followed != .none || after.followed != .none {
             leaderChanges.followedLeaderChanged(of: partition)
         }
+        let (ledBefore, led) = (before.epochLed, after.epochLed)
         if led != ledBefore, TopicName.isInternal(partition.id.topic) { leaderChanges.coordinatorMoved() }
         // A replica that was catching up has not fsynced, and its high watermark cannot advance until it has.
         if led != nil, ledBefore == nil, !partition.isDurable,
@@ -40,6 +43,13 @@ final class ReplicaRoles {
         {
             syncer.sync(partition)
         }
+    }
+
+    func startFetching(_ partition: Partition) {
+        // A log move or a re-created log may have replaced it meanwhile.
+        guard partition.leadership.followed != .none, loop.upkeep.partition(partition.key) === partition
+        else { return }
+        leaderChanges.followedLeaderChanged(of: partition)
     }
 
     func apply(_ config: TopicConfig, to partition: Partition) {

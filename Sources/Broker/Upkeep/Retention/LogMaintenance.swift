@@ -28,7 +28,8 @@ final class LogMaintenance {
         let (directories, upkeep) = (loop.directories, loop.upkeep)
         for order in upkeep.tick(directories.map { $0.disk.changes.take() }, now: loop.turn.now) {
             let round = UpkeepRound(
-                order, directories[order.directory].checkpoints, lagMaxMs: upkeep.lagMaxMs, fenced: loop.image.brokersByID.filter(\.isFenced).map(\.id), now: loop.turn.now
+                order, directories[order.directory].checkpoints, lagMaxMs: upkeep.lagMaxMs,
+                fenced: loop.image.brokersByID.filter(\.isFenced).map(\.id), now: loop.turn.now
             )
             loop.work.run(round) { [unowned self] in finish(round) }
         }
