@@ -330,6 +330,8 @@ void nt_keep_freed_memory(void) {
     mallopt(M_TRIM_THRESHOLD, 1 << 30);
 }
 
+void nt_release_freed_memory(void) { malloc_trim(0); }
+
 void nt_ignore_sigpipe(void) { signal(SIGPIPE, SIG_IGN); }
 int nt_name_thread(const char *name) { return pthread_setname_np(pthread_self(), name); }
 

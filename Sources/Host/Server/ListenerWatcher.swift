@@ -1,3 +1,4 @@
+import CLinux
 import Host
 import Logging
 import Loops
@@ -8,6 +9,7 @@ import Vocabulary
 
 /// Keeps the listeners up to date while the broker runs: connection limits and TLS settings from the cluster
 /// metadata, and keys and certificates from their files. It has its own thread, because reading files may block.
+/// That thread also trims the heap, which no loop should wait for.
 final class ListenerWatcher: Sendable {
     private struct State {
         var isStopping: Bool = false
@@ -26,6 +28,7 @@ final class ListenerWatcher: Sendable {
         HostThread("listener-config") {
             var materials = tls
             var seenVersion: UInt64?
+            var trimmer = HeapTrimmer()
             while let requested = Self.waitForCheck(state) {
                 let topology = broker.topology.current()
                 if topology.version != seenVersion {
@@ -37,6 +40,10 @@ final class ListenerWatcher: Sendable {
                 for index in materials.indices { materials[index].reloadIfChanged(logger) }
                 state.withLock { $0.checksDone = requested }
                 state.wakeAll()
+                let (partitions, now) = (topology.image.partitions.count, SystemClock.instant())
+                if trimmer.isDue(topologyVersion: topology.version, partitions: partitions, at: now) {
+                    nt_release_freed_memory()
+                }
             }
         }.detach()
     }

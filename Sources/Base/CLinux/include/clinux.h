@@ -120,6 +120,8 @@ int64_t nt_raise_descriptor_limit(void);
 void nt_ignore_sigpipe(void);
 /// Keeps freed memory for the next allocation, also of large buffers, instead of mapping and unmapping it each time.
 void nt_keep_freed_memory(void);
+/// Returns the heap's free pages to the system.
+void nt_release_freed_memory(void);
 int nt_name_thread(const char *name);
 /// Makes the calling thread yield to the others, without letting them starve it. Best effort.
 void nt_lower_thread_priority(void);

@@ -10,7 +10,7 @@ struct FileTable {
     final class Folder {
         var path: String
         /// The newest slot of each file name. Further ids of the file follow through `Slot.next`.
-        var slots: [String: Int32] = [:]
+        var slots = FileNames()
         init(_ path: String) { self.path = path }
     }
 
@@ -28,6 +28,9 @@ struct FileTable {
         case path(String)
         case unknown
     }
+
+    /// The most common name. The literal needs no allocation.
+    private static let firstSegment = "00000000000000000000.log"
 
     let descriptorsMax: Int
     private let pins: DescriptorPins
@@ -163,7 +166,8 @@ struct FileTable {
     }
 
     private mutating func place(_ index: Int, at path: String) {
-        let (parent, name) = Self.split(path)
+        var (parent, name) = Self.split(path)
+        if name == Self.firstSegment { name = Self.firstSegment }
         let folder: Folder
         if let known = folders[parent] {
             folder = known

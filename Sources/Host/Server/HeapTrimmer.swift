@@ -1,0 +1,26 @@
+import Vocabulary
+
+/// Decides when free heap memory goes back to the system. A change to many partitions needs large temporary
+/// buffers, and the allocator would keep their pages.
+struct HeapTrimmer {
+    /// Smaller clusters have too little to gain.
+    static let partitionsMin: Int = 2000
+    /// Outlasts the checkpoint that follows a change.
+    static let quietMs: Int64 = 8000
+
+    private var version: UInt64 = 0
+    private var due: Instant?
+    private var wasLarge: Bool = false
+
+    /// True once, when the topology has stopped changing.
+    mutating func isDue(topologyVersion: UInt64, partitions: Int, at now: Instant) -> Bool {
+        if topologyVersion != version {
+            version = topologyVersion
+            wasLarge = wasLarge || partitions >= Self.partitionsMin
+            due = wasLarge ? now.adding(milliseconds: Self.quietMs) : nil
+        }
+        guard let due, now >= due else { return false }
+        (self.due, wasLarge) = (nil, partitions >= Self.partitionsMin)
+        return true
+    }
+}
