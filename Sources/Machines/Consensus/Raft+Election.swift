@@ -30,14 +30,15 @@ extension Raft {
     /// - Parameter soon: a leader is probably not there: this replica has just started, or the connection broke, as it does when a
     ///   process dies. Only chance must keep two from standing at once then. Where it was the network, the leader's next word comes
     ///   first, or the others refuse their pre-votes.
-    mutating func armElectionTimer(soon: Bool = false) {
+    /// - Parameter isUrgent: shortens that wait further, because clients are stalled meanwhile.
+    mutating func armElectionTimer(soon: Bool = false, isUrgent: Bool = false) {
         if soon, voters.keys == [me] {
             electionDeadline = now
             return
         }
         let timeout = config.electionTimeoutMs * 1_000_000
-        let least = soon ? timeout / 20 : role == .follower ? timeout : timeout / 2
-        let spread = soon ? timeout / 5 : timeout / 2
+        let least = soon ? timeout / (isUrgent ? 50 : 20) : role == .follower ? timeout : timeout / 2
+        let spread = soon ? timeout / (isUrgent ? 10 : 5) : timeout / 2
         electionDeadline = Instant(
             nanoseconds: now.nanoseconds + least + Int64.random(in: 0...spread, using: &chance))
     }

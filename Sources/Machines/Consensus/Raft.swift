@@ -217,7 +217,7 @@ package struct Raft: Sendable {
             if let i = office.index(of: key) { office.replicas[i].connectionLost() }
         } else if key == leader {
             leaderHeardAt = nil
-            armElectionTimer(soon: true)
+            armElectionTimer(soon: true, isUrgent: true)
         }
     }
 
