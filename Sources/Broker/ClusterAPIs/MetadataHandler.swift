@@ -16,8 +16,12 @@ package final class MetadataHandler: AnyBrokerHandler {
     private var allTopics: AllTopicsAnswers = AllTopicsAnswers()
 
     private let loop: LoopEnvironment
+    private let failovers: FailoverWaits
 
-    package init(loop: LoopEnvironment) { self.loop = loop }
+    package init(loop: LoopEnvironment) {
+        self.loop = loop
+        failovers = FailoverWaits(loop: loop)
+    }
 
     /// `handle` checks each topic.
     @_optimize(none)
@@ -34,6 +38,20 @@ package final class MetadataHandler: AnyBrokerHandler {
     }
 
     package func handle(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
+        failovers.afterFailover(of: topicIDs(of: request, version: reply.context.version)) { [unowned self] in
+            respond(to: request, reply)
+        }
+    }
+
+    private func topicIDs(of request: MetadataRequest, version: Int16) -> [TopicID] {
+        let image = loop.topology.image
+        if request.asksForAllTopics(version: version) { return Array(image.topics.keys) }
+        return request.uniqueTopics.compactMap {
+            $0.topicId != .zero ? $0.topicId : image.topicIDs[$0.name ?? ""]
+        }
+    }
+
+    private func respond(to request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
         let context = reply.context
         if var form = AllTopicsAnswers.Form(
             request, version: context.version, listener: context.origin.listener)
@@ -141,7 +159,7 @@ package final class MetadataHandler: AnyBrokerHandler {
     {
         var topic = MetadataResponse.MetadataResponseTopic()
         (topic.name, topic.topicId, topic.isInternal) = (state.name, state.id, state.isInternal)
-        topic.partitions = view.image.partitions(of: state).enumerated().map { index, partition in
+        topic.partitions = view.image.partitions.states(of: state.id).enumerated().map { index, partition in
             let (error, leader) = view.leader(of: partition)
             var result = MetadataResponse.MetadataResponsePartition()
             (result.partitionIndex, result.errorCode) = (Int32(index), error.rawValue)

@@ -2,6 +2,8 @@ import Synchronization
 
 /// What the other loops may look at.
 package final class QuorumShared: Sendable {
+    package let lostPeers = LostPeers()
+
     private let isGone = Atomic(false)
 
     /// The broker's session is closed, and it leads nobody: it may go.

@@ -12,15 +12,18 @@ struct LostBrokers {
 
     /// Told from the tokens of the quorum's own connections.
     private static let mark: UInt64 = 1 << 63
-    private static let pauseMs: Int64 = 200
+    /// A dying process may close its listener last, and so still accept the first connection.
+    private static let pausesMs: ClosedRange<Int64> = 25...200
+    private var pauseMs = pausesMs.lowerBound
 
     /// A connection has ended, or another replica leads.
-    mutating func lookSoon(at now: Instant) { nextLook = now }
+    mutating func lookSoon(at now: Instant) { (nextLook, pauseMs) = (now, Self.pausesMs.lowerBound) }
 
     /// - Returns: what to dial.
     @_optimize(none)
     mutating func look(for brokers: [(id: BrokerID, address: PeerAddress)], at now: Instant) -> [Dial] {
-        nextLook = brokers.isEmpty ? nil : now.adding(milliseconds: Self.pauseMs)
+        nextLook = brokers.isEmpty ? nil : now.adding(milliseconds: pauseMs)
+        pauseMs = min(2 * pauseMs, Self.pausesMs.upperBound)
         return brokers.map { id, address in
             lastNumber += 1
             dials[lastNumber | Self.mark] = id

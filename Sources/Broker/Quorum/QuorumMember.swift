@@ -165,6 +165,9 @@ package final class QuorumMember {
 
     package func closed(_ connection: BrokerConnection) {
         guard let key = links.closed(connection) else { return }
+        if !links.isLinked(to: key.id), state.metadata.committed.brokers[key.id]?.isActive == true {
+            shared.lostPeers.disconnected(key.id, at: turn.now.instant)
+        }
         lostBrokers.lookSoon(at: turn.now.instant)
         // What was sent on it may be lost, on the other connection too if that one takes its place.
         replica.step(links.link(to: key) == nil ? .connectionLost(to: key) : .connected(to: key))
@@ -203,6 +206,7 @@ package final class QuorumMember {
         if case .conflict(let conflict) = greeting { return stopIfOutvoted(conflict, by: hello) }
         if let details = hello.details { replica.checkStorage(against: details) }
         guard case .connected(let key) = greeting else { return }
+        shared.lostPeers.connected(key.id)
         if replica.leader == nil {
             links.told(hello.voters)
             links.aim(at: replica.voters, leader: nil)
