@@ -6,9 +6,10 @@
 
 throughput  Produce with 3 replicas, min ISR 2 and acks=all, with and without write.caching.
 rebalance   Produce latency while partitions move to a fourth broker, and while it is drained.
-many        Memory, idle CPU and failover time with 10,000 partitions.
+many        Creation, memory, idle CPU, failover, restart and shutdown with many partitions.
+failover    The longest write stall that a producer sees while the brokers are killed in turn.
 
-Run it on an idle machine. `rebalance` and `many` need confluent-kafka.
+Run it on an idle machine. All but `throughput` need confluent-kafka.
 """
 import argparse
 import json
@@ -16,9 +17,12 @@ import os
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
+import threading
 import time
+import urllib.request
 
 from processes import cpu_seconds, resident_kib
 
@@ -34,6 +38,7 @@ def free_port():
 class Cluster:
     def __init__(self, program, directory, caching):
         self.program, self.directory, self.processes, self.pids = program, directory, {}, []
+        self.addresses, self.consoles = {}, {}
         self.quorum = [free_port() for _ in range(3)]
         self.common = (
             f"process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\ndefault.replication.factor=3\n"
@@ -61,7 +66,22 @@ class Cluster:
     def ready(self, number):
         words = dict(word.split("=", 1) for word in self.processes[number].stdout.readline().split() if "=" in word)
         self.pids.append(words["pid"])
+        self.addresses[number], self.consoles[number] = words["kafka"], words["http"]
         return words["kafka"]
+
+    def kill(self, number):
+        self.processes[number].send_signal(signal.SIGKILL)
+        self.processes[number].wait()
+
+    def restart(self, number):
+        self.launch(number, os.path.join(self.directory, str(number), "broker.properties"))
+
+    def health(self, number):
+        with urllib.request.urlopen(f"http://{self.consoles[number]}/health") as response:
+            return json.load(response)
+
+    def controller(self):
+        return json.loads(self.tool("cluster", "status", "--json"))["controller"]
 
     def join(self, number):
         """One more broker, without a vote."""
@@ -164,47 +184,184 @@ def rebalance(args):
     shutil.rmtree(directory)
 
 
+def led_by(connection, topics):
+    """Which of these partitions, listed by topic, a broker serves as leader. Uses ListOffsets v1."""
+    body = struct.pack(">hhihii", 2, 1, 0, -1, -1, len(topics))
+    for topic, indexes in topics.items():
+        body += struct.pack(">h", len(topic)) + topic.encode() + struct.pack(">i", len(indexes))
+        body += b"".join(struct.pack(">iq", index, -2) for index in indexes)
+    connection.sendall(struct.pack(">i", len(body)) + body)
+    with connection.makefile("rb") as stream:
+        def read(layout):
+            return struct.unpack(layout, stream.read(struct.calcsize(layout)))
+        led = set()
+        for _ in range(read(">iii")[2]):
+            topic = stream.read(read(">h")[0]).decode()
+            led |= {(topic, index) for index, error, _, _ in (read(">ihqq") for _ in range(read(">i")[0])) if error == 0}
+        return led
+
+
+def time_failover(cluster, victim, partitions):
+    """Kills a broker, and returns the seconds until the others lead a sample of its partitions.
+
+    The sample has every topic's last one, which takes its role last. A client needs longer to parse all the metadata
+    than the failover takes.
+    """
+    sample = {topic: indexes[::-max(1, len(indexes) // 10)] for topic, indexes in partitions.items() if indexes}
+    waiting = {(topic, index) for topic, indexes in sample.items() for index in indexes}
+    connections = [socket.create_connection(address.rsplit(":", 1)) for number, address in cluster.addresses.items() if number != victim]
+    began = time.monotonic()
+    cluster.kill(victim)
+    while waiting:
+        assert time.monotonic() < began + 60, "no failover"
+        time.sleep(0.01)
+        for connection in connections:
+            waiting -= led_by(connection, sample)
+    took = time.monotonic() - began
+    for connection in connections:
+        connection.close()
+    return took
+
+
+def round_trip(cluster, topic, index):
+    """Produces a record with acks=all, and consumes it. Returns the seconds that both took, with the clients' start."""
+    from confluent_kafka import Consumer, Producer, TopicPartition
+    began, value, offsets = time.monotonic(), os.urandom(100), []
+    settings = {"bootstrap.servers": cluster.bootstrap, "log_level": 0}
+    producer = Producer({**settings, "acks": "all"})
+    producer.produce(topic, value, partition=index, on_delivery=lambda error, message: offsets.append(error or message.offset()))
+    producer.flush(60)
+    consumer = Consumer({**settings, "group.id": "many", "enable.auto.commit": False})
+    consumer.assign([TopicPartition(topic, index, offsets[0])])
+    assert consumer.poll(60).value() == value
+    took = time.monotonic() - began
+    consumer.close()
+    return took
+
+
 def many(args):
-    """What partitions cost that nobody uses, and how long they are without a leader when a broker dies."""
-    from confluent_kafka.admin import AdminClient
     directory = tempfile.mkdtemp(prefix="needletail-cluster-", dir=args.dir)
     cluster = Cluster(args.needletail, directory, False)
-    pids = list(cluster.pids)
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+    try:
+        measure_many(cluster, args.partitions, args.topics)
+    finally:
+        cluster.close()
+        shutil.rmtree(directory)
+
+
+def measure_many(cluster, count, topics):
+    """What partitions cost that nobody uses, and how long they are without a leader when a broker dies."""
+    from confluent_kafka.admin import AdminClient
+    pids, names = list(cluster.pids), [f"many-{number}" for number in range(topics)]
+
+    def described():
+        listed = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0}).list_topics(timeout=60).topics
+        return {name: sorted(listed[name].partitions.values(), key=lambda partition: partition.id) for name in names}
 
     def until(condition):
-        began = time.monotonic()
-        while True:
-            partitions = [partition for topic in admin.list_topics(timeout=30).topics.values() for partition in topic.partitions.values()]
-            if partitions and all(condition(partition) for partition in partitions):
-                return len(partitions), time.monotonic() - began
+        deadline = time.monotonic() + 300
+        while not all(condition(number) for number in cluster.processes):
+            assert time.monotonic() < deadline, "the cluster did not settle"
+            time.sleep(0.1)
+
+    def is_in_sync(number):
+        return cluster.health(number)["partitions_under_replicated"] == 0
+
+    def serves_last_topics(number):
+        """A broker serves a topic once it has all its logs. It leads one of any three consecutive partitions."""
+        last = names[-10:]
+        with socket.create_connection(cluster.addresses[number].rsplit(":", 1)) as connection:
+            return {topic for topic, _ in led_by(connection, dict.fromkeys(last, range(3)))} == set(last)
 
     def row(what, value):
         print(f"| {what} | {value} |", flush=True)
 
-    print(f"\n| {args.partitions} partitions with three replicas | |\n| --- | ---: |")
-    before, began = [resident_kib(pid) for pid in pids], time.monotonic()
-    for number in range(10):
-        cluster.tool("topic", "create", f"many-{number}", "--partitions", str(args.partitions // 10))
-    count, _ = until(lambda partition: len(partition.isrs) == 3)
-    row("creation until every ISR is full, s", f"{time.monotonic() - began:.1f}")
-    row("memory per replica, KiB", f"{sum(resident_kib(pid) - old for pid, old in zip(pids, before)) / 3 / count:.1f}")
-    time.sleep(10)
+    def restart(number, after):
+        began = time.monotonic()
+        cluster.restart(number)
+        cluster.ready(number)
+        row(f"restart after {after} until ready, s", f"{time.monotonic() - began:.1f}")
+        until(is_in_sync)
+        row(f"restart after {after} until every ISR is full, s", f"{time.monotonic() - began:.1f}")
+
+    count = count // topics * topics
+    print(f"\n| {count} partitions with three replicas, in {topics} topics | |\n| --- | ---: |")
+    before, began = sum(map(resident_kib, pids)), time.monotonic()
+    for name in names:
+        cluster.tool("topic", "create", name, "--partitions", str(count // topics))
+    until(serves_last_topics)
+    until(is_in_sync)
+    row("creation until every broker serves and every ISR is full, s", f"{time.monotonic() - began:.1f}")
+    time.sleep(12)
     used = sum(map(cpu_seconds, pids))
-    time.sleep(20)
-    row("CPU of all brokers while idle, % of a core", f"{(sum(map(cpu_seconds, pids)) - used) / 20 * 100:.1f}")
-    controller = json.loads(cluster.tool("cluster", "status", "--json"))["controller"]
-    cluster.processes[controller].send_signal(signal.SIGKILL)
-    cluster.processes[controller].wait()
-    row("SIGKILL of the controller until every partition has a leader, ms", f"{until(lambda partition: partition.leader not in (-1, controller))[1] * 1000:.0f}")
-    began = time.monotonic()
-    cluster.launch(controller, os.path.join(directory, str(controller), "broker.properties"))
-    cluster.ready(controller)
-    row("restart until ready, s", f"{time.monotonic() - began:.2f}")
-    until(lambda partition: len(partition.isrs) == 3)
-    row("restart until every ISR is full, s", f"{time.monotonic() - began:.1f}")
-    cluster.close()
-    shutil.rmtree(directory)
+    time.sleep(10)
+    row("CPU of all brokers while idle, % of a core", f"{(sum(map(cpu_seconds, pids)) - used) / 10 * 100:.1f}")
+    row("memory per idle replica, KiB", f"{(sum(map(resident_kib, pids)) - before) / 3 / count:.2f}")
+    controller, partitions = cluster.controller(), described()
+    assert all(len(partition.isrs) == 3 for listed in partitions.values() for partition in listed)
+    orphans = {name: [partition.id for partition in listed if partition.leader == controller] for name, listed in partitions.items()}
+    row("SIGKILL of the controller until new leaders serve, ms", f"{time_failover(cluster, controller, orphans) * 1000:.0f}")
+    topic = next(name for name in reversed(names) if orphans[name])
+    row("then a new producer and consumer on a moved partition, s", f"{round_trip(cluster, topic, orphans[topic][-1]):.1f}")
+    assert all(partition.leader not in (-1, controller) for listed in described().values() for partition in listed)
+    restart(controller, "SIGKILL")
+    victim, began = cluster.controller(), time.monotonic()
+    cluster.processes[victim].terminate()
+    assert cluster.processes[victim].wait() == 0 and os.path.exists(f"{cluster.directory}/{victim}/data/.kafka_cleanshutdown")
+    row("clean shutdown of the controller, s", f"{time.monotonic() - began:.1f}")
+    restart(victim, "a clean shutdown")
+    round_trip(cluster, names[0], 0)
+
+
+def failover(args):
+    """Kills the brokers in turn, each 3 s after the previous one is ready again, under a steady acks=all producer."""
+    from confluent_kafka import Producer
+    directory = tempfile.mkdtemp(prefix="needletail-cluster-", dir=args.dir)
+    cluster = Cluster(args.needletail, directory, False)
+    stopping, deliveries, failures = threading.Event(), [], []
+
+    def delivered(error, message):
+        failures.append(error) if error else deliveries.append((time.monotonic(), message.latency()))
+
+    def produce():
+        while not stopping.wait(0.005):
+            for partition in range(6):
+                producer.produce("steady", bytes(100), partition=partition, on_delivery=delivered)
+            producer.poll(0)
+        producer.flush(30)
+
+    thread = threading.Thread(target=produce)
+    try:
+        cluster.tool("topic", "create", "steady", "--partitions", "6")
+        settings = dict(setting.split("=", 1) for setting in args.producer_property)
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "enable.idempotence": True, "log_level": 0, **settings})
+        thread.start()
+        time.sleep(3)
+        print("\n| kill | broker | controller | longest write after the kill, ms | after the restart, ms |\n| ---: | ---: | --- | ---: | ---: |")
+        stalls = []
+        for kill in range(args.kills):
+            number = kill % 3 + 1
+            was_controller = cluster.controller() == number
+            deliveries.clear()
+            cluster.kill(number)
+            time.sleep(args.down_seconds)
+            restarted = time.monotonic()
+            cluster.restart(number)
+            cluster.ready(number)
+            time.sleep(3)
+            down = max((latency for end, latency in deliveries if end - latency < restarted), default=float("inf"))
+            back = max((latency for end, latency in deliveries if end - latency >= restarted), default=float("inf"))
+            stalls.append(max(down, back))
+            print(f"| {kill + 1} | {number} | {'yes' if was_controller else 'no'} | {down * 1000:.0f} | {back * 1000:.0f} |", flush=True)
+        print(f"\nLongest stall: median {sorted(stalls)[len(stalls) // 2] * 1000:.0f} ms, maximum {max(stalls) * 1000:.0f} ms; "
+              f"{sum(stall >= 0.5 for stall in stalls)} of {len(stalls)} at 500 ms or more.")
+    finally:
+        stopping.set()
+        if thread.is_alive():
+            thread.join()
+        cluster.close()
+        shutil.rmtree(directory)
+    assert not failures, failures[0]
 
 
 if __name__ == "__main__":
@@ -214,9 +371,13 @@ if __name__ == "__main__":
     parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--gigabytes", type=float, default=5, help="data size for `rebalance`, counting all replicas")
     parser.add_argument("--rate", help="reassignment throttle per second, such as 100MB (default: none)")
-    parser.add_argument("--only", choices=["throughput", "rebalance", "many"])
+    parser.add_argument("--only", choices=["throughput", "rebalance", "many", "failover"])
     parser.add_argument("--partitions", type=int, default=10_000, help="partition count for `many`")
+    parser.add_argument("--topics", type=int, default=20, help="topic count for `many`; one request creates at most 9,999 partitions")
+    parser.add_argument("--kills", type=int, default=30, help="number of kills for `failover`")
+    parser.add_argument("--down-seconds", type=float, default=1, help="how long a killed broker stays down in `failover`")
+    parser.add_argument("--producer-property", action="append", default=[], metavar="NAME=VALUE", help="librdkafka property for `failover`")
     args = parser.parse_args()
-    for name, measure in (("throughput", throughput), ("rebalance", rebalance), ("many", many)):
+    for name, measure in (("throughput", throughput), ("rebalance", rebalance), ("many", many), ("failover", failover)):
         if args.only in (None, name):
             measure(args)
