@@ -124,8 +124,8 @@ final class Upkeep {
     func partition(_ id: TopicIDPartition) -> Partition? { entries[id]?.partition }
 
     /// In their order.
-    func partitions(in directory: Int? = nil) -> [Partition] {
-        entries.values.filter { directory == nil || $0.directory == directory }.map(\.partition).sorted { $0.id < $1.id }
+    func partitions(in directory: Int? = nil, where isIncluded: (Partition) -> Bool = { _ in true }) -> [Partition] {
+        entries.values.compactMap { (directory == nil || $0.directory == directory) && isIncluded($0.partition) ? $0.partition : nil }.sorted { $0.id < $1.id }
     }
 
     private func tally(_ entry: Entry, _ sign: Int) {

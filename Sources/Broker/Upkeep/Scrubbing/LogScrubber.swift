@@ -64,7 +64,7 @@ final class LogScrubber {
         // Twice the rate that would just finish within the interval.
         let bytesPerSecond = loop.upkeep.logBytes / max(1, intervalMs / 1000) * 2
         return LogScrub(
-            loop.upkeep.partitions().filter { $0.highWatermark > 0 }, bytesAtOnce: Int(bytesPerSecond))
+            loop.upkeep.partitions { $0.highWatermark > 0 }, bytesAtOnce: Int(bytesPerSecond))
     }
 
     private func run(_ scrub: LogScrub) {
