@@ -136,7 +136,10 @@ package struct LeaderReplica: Sendable {
             for i in followers.indices { followers[i].pace.expire(at: now) }
             return looked(at: now, lagMaxMs) + advanceHighWatermark()
         case .fenced(let ids):
-            for i in followers.indices where ids.contains(followers[i].id) { followers[i].report.isBrokerActive = false }
+            // The list may be older than a follower's return to the ISR, after which it does not report again.
+            for i in followers.indices where followers[i].standing == .out && ids.contains(followers[i].id) {
+                followers[i].report.isBrokerActive = false
+            }
             return []
         case .startMoved(let start):
             startOffset = start

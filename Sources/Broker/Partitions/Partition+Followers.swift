@@ -36,7 +36,9 @@ extension Partition {
                 case .same = Self.agreement(of: reader, standing.leaderEpoch, with: lastFetchedEpoch, upTo: report.end)
             else { return Heard() }
             let wake = standing.step(.reported(by: follower, report, at: now))
-            return Heard(wake: wake, proposal: standing.takeProposal(key), isDueAgain: standing.isJoining(follower))
+            // A fenced follower may be about to leave the ISR, and does not name an idle partition again when it is unfenced.
+            let isDueAgain = standing.isJoining(follower) || !report.isBrokerActive
+            return Heard(wake: wake, proposal: standing.takeProposal(key), isDueAgain: isDueAgain)
         }
     }
 

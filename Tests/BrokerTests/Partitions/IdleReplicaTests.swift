@@ -46,6 +46,19 @@ struct IdleReplicaTests {
         #expect(heard.proposal?.isr.map(\.broker) == [1, 2, 3])
     }
 
+    @Test func `a fenced follower's report is repeated, even while it is still in the ISR`() {
+        let report = FollowerReport(end: 0, durable: 0, isBrokerActive: false)
+        #expect(
+            partition.heard(report, of: 3, currentEpoch: 1, lastFetchedEpoch: .unknown, at: now).isDueAgain)
+    }
+
+    @Test mutating func `an outdated list of fenced brokers does not keep a follower out later`() {
+        _ = partition.lookForLaggards(at: now, lagMaxMs: 30_000, fenced: [3])
+        _ = shrinkISR()
+        #expect(
+            partition.lookForLaggards(at: now, lagMaxMs: 30_000).proposal?.isr.map(\.broker) == [1, 2, 3])
+    }
+
     @Test mutating func `an ISR change does not wake caught-up followers, but a new epoch does`() {
         _ = partition.awaitGrowth(by: LoopID(0), isReadFrom: false)
         let wake = shrinkISR()
@@ -74,7 +87,9 @@ struct IdleReplicaTests {
     }
 
     @Test func `only sessions from before a follower's last registration are abandoned`() throws {
-        var (cache, random) = (FetchSessionCache(slots: 10), SeededGenerator(seed: 1))
+        var (cache, random) = (
+            FetchSessionCache(slots: harness.broker.fetchSessionSlots), SeededGenerator(seed: 1)
+        )
         let openers: [(follower: BrokerID?, epoch: Int64)] = [(2, 6), (2, 7), (2, -1), (3, 1), (nil, -1)]
         let ids = openers.map { follower, epoch in
             let session = cache.create(
