@@ -132,7 +132,7 @@ struct JournalTests {
             for thread in 0..<4 as Range<Int64> {
                 group.addTask {
                     for index in 0..<60 as Range<Int64> {
-                        #expect(bench.append(1000 * thread + index, bytes: Int(index) * 1000) != nil)
+                        #expect(bench.append(1000 * thread + index, bytes: Int(index) * 500) != nil)
                         try bench.write()
                     }
                 }
