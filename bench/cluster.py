@@ -330,13 +330,26 @@ def failover(args):
             producer.poll(0)
         producer.flush(30)
 
-    thread = threading.Thread(target=produce)
+    def produce_with_java():
+        command = [
+            f"{args.kafka}/bin/kafka-producer-perf-test.sh", "--bootstrap-server", cluster.bootstrap, "--topic", "steady",
+            "--num-records", "10000000", "--record-size", "100", "--throughput", "1200", "--reporting-interval", "100", "--command-property",
+            "acks=all", "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner", *args.producer_property]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as tool:
+            for line in tool.stdout:
+                if stopping.is_set():
+                    return tool.kill()
+                if line.endswith(" ms max latency.\n"):
+                    deliveries.append((time.monotonic(), float(line.split()[-4]) / 1000))
+
+    thread = threading.Thread(target=produce_with_java if args.kafka else produce)
     try:
         cluster.tool("topic", "create", "steady", "--partitions", "6")
         settings = dict(setting.split("=", 1) for setting in args.producer_property)
-        producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "enable.idempotence": True, "log_level": 0, **settings})
+        if not args.kafka:
+            producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": "all", "enable.idempotence": True, "log_level": 0, **settings})
         thread.start()
-        time.sleep(3)
+        time.sleep(6)
         print("\n| kill | broker | controller | longest write after the kill, ms | after the restart, ms |\n| ---: | ---: | --- | ---: | ---: |")
         stalls = []
         for kill in range(args.kills):
@@ -376,7 +389,8 @@ if __name__ == "__main__":
     parser.add_argument("--topics", type=int, default=20, help="topic count for `many`; one request creates at most 9,999 partitions")
     parser.add_argument("--kills", type=int, default=30, help="number of kills for `failover`")
     parser.add_argument("--down-seconds", type=float, default=1, help="how long a killed broker stays down in `failover`")
-    parser.add_argument("--producer-property", action="append", default=[], metavar="NAME=VALUE", help="librdkafka property for `failover`")
+    parser.add_argument("--producer-property", action="append", default=[], metavar="NAME=VALUE", help="producer property for `failover`")
+    parser.add_argument("--kafka", metavar="DIR", help="a Kafka distribution, whose Java producer `failover` uses instead of librdkafka")
     args = parser.parse_args()
     for name, measure in (("throughput", throughput), ("rebalance", rebalance), ("many", many), ("failover", failover)):
         if args.only in (None, name):
