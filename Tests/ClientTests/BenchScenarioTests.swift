@@ -11,6 +11,16 @@ struct BenchScenarioTests {
             ])
     }
 
+    @Test(arguments: ["# c\rrate=5\rkeep\r", "\u{FEFF}# c\nrate=5\nkeep", "\u{FEFF}rate=5\r\nkeep\r\n"])
+    func lineEndsAndAByteOrderMarkChangeNothing(text: String) throws {
+        #expect(try BenchScenario(parsing: text).options == ["--rate=5", "--keep"])
+    }
+
+    @Test(arguments: ["", "# only a comment\n", "r\0a\0t\0e\0=\05\0"])
+    func anEmptyOrUTF16FileIsRefused(text: String) {
+        #expect(throws: BenchScenario.Problem.self) { try BenchScenario(parsing: text) }
+    }
+
     @Test func theDefaultCommandIsProduce() throws {
         #expect(try BenchScenario(parsing: "partitions=6").arguments == ["produce", "--partitions=6"])
     }

@@ -58,7 +58,7 @@ struct BenchTopics: ParsableArguments {
             }
             if open.isEmpty { return names }
             for name in open {
-                if let error = view.topics[name]?.error, error.isAuthorizationFailure { throw Failure.failed(topicProblem(name, error, nil)) }
+                if let error = view.topics[name]?.error, error.isAuthorizationFailure || error == .invalidTopicException { throw Failure.failed(topicProblem(name, error, nil)) }
             }
             if !createTopic,
                 let name = open.first(where: { view.topics[$0]?.error == .unknownTopicOrPartition })

@@ -67,6 +67,10 @@ struct BenchCompare: ParsableCommand {
                 kind: "compare", fields: [("options", .object(options))] + report.fields,
                 printText: report.printText)
         }
+        if (1..<rounds).contains(report.measuredRounds) {
+            complain("Stopped after \(report.measuredRounds) of \(rounds) rounds.")
+        }
+        for warning in report.warnings { complain("Warning: \(warning)") }
         try outcome.get()
         if let failures = report.failures { throw Failure.failed(failures) }
     }
@@ -77,6 +81,9 @@ struct BenchCompare: ParsableCommand {
         } catch let error as ValidationError {
             // Outside `validate`, the parser would add the usage of the root command.
             complain("Error: \(error.message)")
+            if let scenario {
+                complain("Check \(scenario), where options have no dashes, and the arguments after --.")
+            }
             throw ExitCode.validationFailure
         }
     }

@@ -19,7 +19,9 @@ struct ComparePlan {
     init(_ scenario: BenchScenario, sides: [CompareSide]) throws {
         self.scenario = scenario
         guard ["produce", "consume", "end-to-end", "znode"].contains(scenario.command.first ?? "") else {
-            throw ValidationError("The workload must be produce, consume, end-to-end or znode.")
+            throw ValidationError(
+                "The workload must be produce, consume, end-to-end or znode, not '\(scenario.command.first ?? "")'."
+            )
         }
         for (option, remedy) in Self.reserved where scenario.sets(option) {
             throw ValidationError("The workload must not set \(option). Pass \(remedy) before the --.")

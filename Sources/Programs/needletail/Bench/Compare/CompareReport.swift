@@ -36,6 +36,18 @@ struct CompareReport {
         return parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
+    /// Linux counts a process's CPU time in ticks of 10 ms.
+    var warnings: [String] {
+        sides.indices.filter { side in
+            runs.contains {
+                $0.side == side && !$0.isWarmup && $0.number(at: ["broker", "cpuSeconds"]) ?? 1 < 0.1
+            }
+        }.map {
+            "the processes of \(sides[$0].title) used under 0.1 s of CPU in a run, too little to measure; "
+                + "check --\(sides[$0].letter)-pid, or use longer runs"
+        }
+    }
+
     private var unit: String { isZnode ? "operations" : "records" }
 
     private func failed(_ side: Int) -> Int { runs.reduce(0) { $0 + ($1.side == side ? $1.failedCount : 0) } }

@@ -60,6 +60,9 @@ struct DiskReport {
         printTable(
             [["durable log, MB/s"] + LogMethod.allCases.map(\.rawValue) + ["best"]]
                 + DiskTests.partitionCounts.map(row))
+        print(
+            "Needletail uses the journal for small batches, and buffered appends with an fsync for large ones."
+        )
         print("")
         for line in memoryWarning.map({ [$0] }) ?? conclusions { print(line) }
     }
@@ -90,9 +93,10 @@ struct DiskReport {
         let limits = DiskTests.partitionCounts.compactMap(bestLog).map {
             "\(Self.rate($0.transfer)) MB/s for \(Self.name($0.partitions))"
         }
+        let fastest = durable.map(\.transfer).reduce(sequential) { $1.mbPerSecond > $0.mbPerSecond ? $1 : $0 }
         return lines + [
             "- With five in flight per partition, the disk allows \(limits.joined(separator: " and ")).",
-            "- Larger batches or write.caching=true can approach \(Self.rate(sequential)) MB/s, "
+            "- Larger batches or write.caching=true can approach \(Self.rate(fastest)) MB/s, "
                 + "which all replicas on this disk share.",
         ]
     }
