@@ -41,6 +41,17 @@ import Vocabulary
         #expect(server.seen.frames.load(ordering: .relaxed) == 18)
     }
 
+    @Test func `a small receive buffer limits the segments that a client sends`() throws {
+        let server = try TestServer(receiveBuffer: 4096)
+        let (first, frame) = (try TestClient(port: server.port), TestClient.frame("e", Array("is it up?".utf8)))
+        try first.send(frame)
+        #expect(try first.receive(frame.count) == frame)
+        let client = try TestClient(port: server.port)
+        var (segment, size) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
+        #expect(getsockopt(client.descriptor, Int32(IPPROTO_TCP), TCP_MAXSEG, &segment, &size) == 0)
+        #expect((1...8192).contains(segment))
+    }
+
     @Test func `sizes mixed at random come through`() throws {
         let server = try TestServer()
         let client = try TestClient(port: server.port)

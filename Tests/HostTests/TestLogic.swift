@@ -136,13 +136,14 @@ final class TestServer {
         loops: Int = 2, requestBytesMax: Int = 8 << 20, idleMs: Int64 = 600_000,
         limits: ConnectionLimits = ConnectionLimits(),
         requestMemoryBytes: Int = .max, lookMs: Int64 = 3000,
-        sendBuffer: Int32 = -1, disk: PosixDisk? = nil, file: FileID? = nil, tls: ListenerTLS? = nil, authenticationTimeoutMs: Int64? = nil,
+        sendBuffer: Int32 = -1, receiveBuffer: Int32 = -1, disk: PosixDisk? = nil, file: FileID? = nil, tls: ListenerTLS? = nil, authenticationTimeoutMs: Int64? = nil,
         greetingMs: Int64? = nil
     ) throws {
         var settings = ReactorSettings()
         settings.dataLoops = loops
         settings.idleNanoseconds = idleMs * 1_000_000
         settings.sendBufferBytes = sendBuffer
+        settings.receiveBufferBytes = receiveBuffer
         settings.requestMemoryBytes = requestMemoryBytes
         settings.lookNanoseconds = lookMs * 1_000_000
         settings.tls["PLAINTEXT"] = tls

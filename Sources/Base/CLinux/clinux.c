@@ -173,12 +173,19 @@ int nt_is_numeric_address(const char *address) {
     return parse_address(address, 0, &storage) != 0;
 }
 
-int nt_dial(const char *address, uint16_t port) {
+void nt_set_receive_buffer(int fd, int bytes) {
+    if (bytes > 0) setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes);
+}
+
+int nt_dial(const char *address, uint16_t port) { return nt_dial_with_buffer(address, port, -1); }
+
+int nt_dial_with_buffer(const char *address, uint16_t port, int receive_buffer) {
     struct sockaddr_storage storage;
     socklen_t length = parse_address(address, port, &storage);
     if (!length) return -1;
     int fd = socket(storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -1;
+    nt_set_receive_buffer(fd, receive_buffer);
     if (connect(fd, (struct sockaddr *)&storage, length) < 0 && errno != EINPROGRESS) return closing(fd);
     return fd;
 }

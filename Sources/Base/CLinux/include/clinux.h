@@ -53,6 +53,10 @@ int nt_notice_dead_peer(int fd, int timeout_ms);
 int nt_is_numeric_address(const char *address);
 /// Begins to connect without waiting; the socket is writable once that has succeeded or failed. -1 with errno.
 int nt_dial(const char *address, uint16_t port);
+int nt_dial_with_buffer(const char *address, uint16_t port, int receive_buffer);
+/// Call before the handshake, which sizes the peer's segments: a buffer that shrinks later can stall the sender. 0 or
+/// less keeps the default. Accepted sockets inherit a listener's buffer.
+void nt_set_receive_buffer(int fd, int bytes);
 /// What became of it: 0 when it is connected, else an errno value.
 int nt_dial_result(int fd);
 /// Resolves a host name to the first numeric address. 0, or a getaddrinfo code.

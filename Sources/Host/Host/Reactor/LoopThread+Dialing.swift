@@ -167,7 +167,7 @@ extension LoopThread {
         while !entry.addresses.isEmpty {
             let share = (entry.deadline - now.instant) / Int64(entry.addresses.count)
             let address = entry.addresses.removeFirst()
-            let descriptor = nt_dial(address, entry.dial.port)
+            let descriptor = nt_dial_with_buffer(address, entry.dial.port, settings.receiveBufferBytes)
             if descriptor < 0 {
                 entry.reason = "\(address): \(String(cString: strerror(errno)))"
             } else if nt_epoll_add(epoll, descriptor, NT_WRITABLE, Self.dialWord | UInt64(number)) != 0 {

@@ -73,6 +73,7 @@ final class LoopThread<Logic: LoopLogic> {
         watch(mailbox.descriptor, Self.mailboxWord, events: NT_READABLE | NT_EDGE_TRIGGERED)
         if !listeners.isEmpty { acceptor = Acceptor(listeners) }
         for (position, listener) in listeners.enumerated() {
+            nt_set_receive_buffer(listener.descriptor, settings.receiveBufferBytes)
             watch(listener.descriptor, Self.listenerWord | UInt64(position))
         }
     }
