@@ -4,7 +4,10 @@ import Vocabulary
 
 /// What recovery did, in few lines.
 struct RecoverySummary {
+    private static let missingLinesMax = 100
+
     private var recovered = 0
+    private var missing = 0
     private var scannedBytes: Int64 = 0
     private var truncatedBytes: Int64 = 0
     private(set) var lines: [LogLine] = []
@@ -25,6 +28,8 @@ struct RecoverySummary {
     /// Either the broker stopped before it had made it, or someone took it away: the operator must know
     /// which.
     mutating func addMissing(_ id: TopicPartition) {
+        missing += 1
+        if missing > Self.missingLinesMax { return }
         lines.append(
             LogLine(
                 .warning, "A partition's directory is missing; the replica starts empty.",
@@ -49,7 +54,7 @@ struct RecoverySummary {
             .info, "Opened the logs.",
             [
                 ("partitions", String(partitions)), ("clean", String(isClean)),
-                ("recovered", String(recovered)),
+                ("recovered", String(recovered)), ("missing", String(missing)),
                 ("scanned.bytes", String(scannedBytes)), ("truncated.bytes", String(truncatedBytes)),
             ])
     }
