@@ -75,6 +75,13 @@ def test_failed_records_are_reported_and_fail_the_comparison(broker: Broker, top
     assert "20 failed records" in done.stderr
 
 
+def test_an_idempotent_run_continues_after_errors(broker: Broker, topic: str) -> None:
+    workload = ("--create-topic", "--topic", topic, "--topic-config", "max.message.bytes=100", "--idempotent")
+    size = ("--records", 12, "--record-size", 1000, "--batch-bytes", 1500)
+    done = needletail("bench", "produce", "-b", broker.bootstrap, *workload, *size, "--json", "-", timeout=60)
+    assert json.loads(done.stdout)["failedRecords"] == 12
+
+
 def test_znode_latency_is_compared_by_operation(coordination: Ensemble) -> None:
     sides = ("--a", coordination.hosts, "--b", coordination.hosts)
     done = compare(*sides, *ONCE, "--json", "-", "--", "znode", "set", "--operations", 20, "--nodes", 2)

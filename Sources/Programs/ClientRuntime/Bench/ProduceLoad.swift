@@ -165,9 +165,10 @@ package final class ProduceLoad: ProducingLoad {
     }
 
     private func nextDue(at now: Instant) -> Instant? {
-        guard startedAt != nil, isReady, recordsLeft > 0 else { return nil }
+        guard startedAt != nil, recordsLeft > 0 else { return nil }
+        // Also without a producer id, which is requested after the pause.
         if pausedUntil > now { return pausedUntil }
-        guard plan.recordsPerSecond != nil, flights.count < plan.inFlightMax else { return nil }
+        guard isReady, plan.recordsPerSecond != nil, flights.count < plan.inFlightMax else { return nil }
         return lanes.indices.map { lane in
             let full = lanes[lane].templates[lanes[lane].template].recordCount
             return min(
