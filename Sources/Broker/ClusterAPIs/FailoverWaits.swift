@@ -10,12 +10,18 @@ import Vocabulary
 /// A client asks as soon as it loses its connection, which is before the controller has acted. If librdkafka
 /// gets the old leader again, it does not ask for up to a second.
 final class FailoverWaits {
+    enum Outcome {
+        case ready
+        /// This broker is shutting down, and will not wait for the failover.
+        case brokerIsStopping
+    }
+
     private static let checkMs: Int64 = 2
 
     private struct Wait {
         let leaders: [BrokerID]
         let deadline: Instant
-        let resume: () -> Void
+        let resume: (Outcome) -> Void
     }
 
     private let loop: LoopEnvironment
@@ -25,14 +31,14 @@ final class FailoverWaits {
     init(loop: LoopEnvironment) { self.loop = loop }
 
     /// Calls `resume` at once, unless a lost broker leads a partition of `topics`.
-    func afterFailover(of topics: @autoclosure () -> [TopicID], resume: @escaping () -> Void) {
+    func afterFailover(of topics: @autoclosure () -> [TopicID], resume: @escaping (Outcome) -> Void) {
         let lost = unfencedLostBrokers()
-        if lost.isEmpty { return resume() }
+        if lost.isEmpty { return resume(.ready) }
         let (partitions, topics) = (loop.topology.image.partitions, topics())
         let leaders = lost.filter { id in
             topics.contains { partitions.states(of: $0).contains { $0.leader == id } }
         }
-        if leaders.isEmpty { return resume() }
+        if leaders.isEmpty { return resume(.ready) }
         if waits.isEmpty { scheduleCheck() }
         let deadline = loop.now.adding(milliseconds: LostPeers.windowMs)
         waits.append(Wait(leaders: leaders, deadline: deadline, resume: resume))
@@ -49,11 +55,13 @@ final class FailoverWaits {
     }
 
     private func check() {
-        let (lost, now) = (unfencedLostBrokers(), loop.now)
-        let isOver = { (wait: Wait) in now >= wait.deadline || !wait.leaders.contains(where: lost.contains) }
+        let (lost, now, isStopping) = (unfencedLostBrokers(), loop.now, loop.broker.quorum.isStopping)
+        let isOver = { (wait: Wait) in
+            isStopping || now >= wait.deadline || !wait.leaders.contains(where: lost.contains)
+        }
         let ended = waits.filter(isOver)
         waits.removeAll(where: isOver)
         if !waits.isEmpty { scheduleCheck() }
-        for wait in ended { wait.resume() }
+        for wait in ended { wait.resume(isStopping ? .brokerIsStopping : .ready) }
     }
 }

@@ -38,7 +38,11 @@ package final class MetadataHandler: AnyBrokerHandler {
     }
 
     package func handle(_ request: MetadataRequest, _ reply: Reply<MetadataResponse>) {
-        failovers.afterFailover(of: topicIDs(of: request, version: reply.context.version)) { [unowned self] in
+        failovers.afterFailover(of: topicIDs(of: request, version: reply.context.version)) {
+            [unowned self] outcome in
+            // A stopping broker closes each connection right after its last response. If that is a Metadata
+            // response, it cancels librdkafka's re-bootstrap, and the client never re-bootstraps again.
+            if outcome == .brokerIsStopping, reply.closeConnection() { return }
             respond(to: request, reply)
         }
     }

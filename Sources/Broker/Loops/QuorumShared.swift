@@ -9,6 +9,10 @@ package final class QuorumShared: Sendable {
     /// The broker's session is closed, and it leads nobody: it may go.
     package var hasLeft: Bool { isGone.load(ordering: .acquiring) }
 
+    private let stopWasRequested: Atomic<Bool> = Atomic(false)
+    /// The broker is shutting down, although it may still serve requests.
+    package var isStopping: Bool { stopWasRequested.load(ordering: .relaxed) }
+
     private let leadsNothing = Atomic(false)
 
     /// Others lead what this broker led, as far as there are any.
@@ -33,6 +37,8 @@ package final class QuorumShared: Sendable {
         quorumIsReachable.store(hasQuorum, ordering: .relaxed)
         logIsUnverified.store(isCatchingUp, ordering: .relaxed)
     }
+
+    package func beginStopping() { stopWasRequested.store(true, ordering: .relaxed) }
 
     package func handedOver() { leadsNothing.store(true, ordering: .releasing) }
 

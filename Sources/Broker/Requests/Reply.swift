@@ -20,6 +20,10 @@ package struct Reply<Response: ResponseMessage> {
 
     /// Sends the handler's error response.
     package func fail(_ error: ErrorCode) { untyped.fail(error) }
+
+    /// Closes the client's connection instead of responding. Responses that are already queued are still sent.
+    /// - Returns: false if the request did not come from a connection of this loop. It then still needs a response.
+    package func closeConnection() -> Bool { untyped.closeConnection() }
 }
 
 /// A `Reply` for a response that is already encoded. Code that holds one needs no generic metadata at run time.
@@ -48,6 +52,8 @@ package final class UntypedReply {
     }
 
     package func fail(_ error: ErrorCode) { send(errorResponse(error, context)) }
+
+    func closeConnection() -> Bool { responder.closeConnection(of: context) }
 }
 
 extension APIHandler {

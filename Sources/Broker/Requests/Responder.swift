@@ -13,6 +13,16 @@ package final class Responder {
         self.connections = connections
     }
 
+    /// - Returns: false if the request did not come from a connection of this loop.
+    func closeConnection(of context: RequestContext) -> Bool {
+        guard case .connection(let id, _) = context.target, let connections, connections.loopID == id.loop
+        else {
+            return false
+        }
+        if let connection = connections[id] { turn.close(connection) }
+        return true
+    }
+
     package func send(_ response: EncodedResponse, for context: RequestContext) {
         switch context.target {
         case .caller(let callback): turn.emit(.post(callback.mail(response)))

@@ -91,6 +91,7 @@ struct BrokerLifecycle {
     /// Moves leadership to other brokers while this one still responds, so that clients do not wait.
     func handOverLeadership() {
         let (quorum, own) = (loop.broker.quorum, loop.nodeID)
+        quorum.beginStopping()
         guard loop.phase == .serving,
             loop.image.partitions.contains(where: { $1.leader == own && $1.isr.count > 1 })
         else {

@@ -53,8 +53,22 @@ struct FailoverMetadataTests {
         #expect(late?.topics[0].partitions.map(\.leaderId) == [1, 2, 3])
     }
 
-    @Test func `a request for other topics does not wait`() throws {
+    @Test(arguments: [true, false])
+    func `a request for other topics does not wait`(isStopping: Bool) throws {
+        if isStopping { brokers.harnesses[0].broker.quorum.beginStopping() }
         send("other")
         #expect(try response(afterMs: 0) != nil)
+        #expect(!client.connection.isClosing)
+    }
+
+    @Test(arguments: [true, false])
+    func `a stopping broker closes the connection instead of responding`(stopsFirst: Bool) throws {
+        let quorum = brokers.harnesses[0].broker.quorum
+        if stopsFirst { quorum.beginStopping() }
+        send("orders")
+        quorum.beginStopping()
+        #expect(try response(afterMs: 5) == nil)
+        #expect(client.connection.isClosing)
+        #expect(try response(afterMs: LostPeers.windowMs) == nil)
     }
 }
