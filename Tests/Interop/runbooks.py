@@ -50,6 +50,8 @@ def recover_from_majority_loss(cluster: Cluster, load: Workload) -> None:
         cluster.format_to_join(server)
         add_voter(cluster, server)
     wait_for_full_health(cluster)
+    cluster.tool("topic", "elect")
+    load.wait_for_progress()
 
 
 RECOVERIES = [replace_disk, restore_backup, recover_from_majority_loss]
