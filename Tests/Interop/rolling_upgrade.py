@@ -3,7 +3,8 @@
     .venv/bin/python Tests/Interop/rolling_upgrade.py OLD_BINARY
 
 The new binary is $NEEDLETAIL, or the release build. The old one must support replication and transactions
-(719c83e or later) and a lower metadata.version. After a failure the brokers' logs and data are kept.
+(719c83e or later). If it already has the latest metadata.version, there is nothing to finalize. After a failure
+the brokers' logs and data are kept.
 """
 
 import argparse
@@ -14,7 +15,7 @@ from pathlib import Path
 
 import runbooks
 from broker import binary, eventually, needletail
-from cluster import Cluster, refused_start, write_snapshot
+from cluster import LATEST_VERSION, Cluster, refused_start, write_snapshot
 from ensemble import NeedletailServer
 from workload import Workload
 
@@ -48,6 +49,11 @@ def upgrade(cluster: Cluster, load: Workload, old: str, new: str) -> None:
 
     switch(first, new)
     switch(second, new)
+    if cluster.metadata_version() == LATEST_VERSION:
+        log.info("both binaries have metadata.version %d: nothing to finalize", LATEST_VERSION)
+        switch(last, new)
+        return
+
     refusal = cluster.tool("cluster", "upgrade", "--finalize", code=1)
     log.info("finalizing with an old broker: %s", refusal.strip())
     assert f"broker {last.number}" in refusal.lower(), "the refusal does not name the old broker"
