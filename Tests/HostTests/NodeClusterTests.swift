@@ -70,6 +70,7 @@ import Testing
         #expect(nodes.compactMap { mode($0) }.sorted() == ["follower", "follower", "leader"])
         #expect(nodes[first].readyLine.contains(" zookeeper=127.0.0.1:"))
         nodes[first].stop()
+        #expect(nodes.indices.filter { nodes[$0].broker.quorum.isStopping } == [first])
         nodes.remove(at: first)
         _ = leader(of: nodes)
         nodes.append(try node(settings[first]))
