@@ -13,12 +13,7 @@ struct Needletail: ParsableCommand {
             To get started, run 'needletail dev', which starts a broker on 127.0.0.1:9092. 'needletail \
             --version' prints the version.
             """,
-        groupedSubcommands: [
-            CommandGroup(name: "Broker", subcommands: brokerCommands),
-            CommandGroup(name: "Client", subcommands: clientCommands),
-            CommandGroup(name: "Security", subcommands: securityCommands),
-            CommandGroup(name: "Tools", subcommands: toolCommands),
-        ])
+        groupedSubcommands: Commands.groups)
 
     private static let version = "0.1.0"
 
@@ -52,19 +47,8 @@ struct Needletail: ParsableCommand {
     }
 
     private static let kafkaFlags = [
-        ("--bootstrap-server", "--bootstrap, or -b"), ("--from-beginning", "'consume --from beginning'"),
+        ("--from-beginning", "'consume --from beginning'"),
         ("--execute", "to omit --dry-run"), ("--producer.config", "--command-config"), ("--consumer.config", "--command-config"),
         ("--allow-principal", "--principal"), ("--deny-principal", "--principal with --deny"),
     ]
-
-    private static let brokerCommands: [any ParsableCommand.Type] = [
-        Start.self, Dev.self, Format.self, ClusterCommand.self,
-    ]
-    private static let clientCommands: [any ParsableCommand.Type] = [
-        TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self, TransactionCommand.self, ZnodeCommand.self,
-    ]
-    private static let securityCommands: [any ParsableCommand.Type] = [
-        CertificateCommand.self, UserCommand.self, ACLCommand.self, QuotaCommand.self,
-    ]
-    private static let toolCommands: [any ParsableCommand.Type] = [LogCommand.self, BenchCommand.self]
 }

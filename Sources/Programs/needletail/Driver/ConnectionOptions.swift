@@ -5,7 +5,7 @@ import ClientRuntime
 /// Where the cluster is, for every command that talks to one.
 struct ConnectionOptions: ParsableArguments {
     @Option(
-        name: [.customShort("b"), .long],
+        name: [.customShort("b"), .long, .customLong("bootstrap-server")],
         help: ArgumentHelp(
             "Comma-separated bootstrap brokers. (default: bootstrap.servers of --command-config, $NEEDLETAIL_BOOTSTRAP, or 127.0.0.1:9092)",
             valueName: "host:port"))

@@ -1,0 +1,70 @@
+import ArgumentParser
+import ClientRuntime
+import Glibc
+import Host
+import Logging
+import Platform
+import Server
+import Synchronization
+import Vocabulary
+
+struct LoggingOptions: ParsableArguments {
+    @Option(name: .long, help: "Minimum level of log messages.")
+    var logLevel: LogLevel = .info
+}
+
+enum LogLevel: String, ExpressibleByArgument, CaseIterable {
+    case trace, debug, info, notice, warning, error, critical
+
+    /// Also accepts the names that log lines show.
+    init?(argument: String) {
+        let name = argument.lowercased()
+        self.init(rawValue: ["note": "notice", "warn": "warning", "crit": "critical"][name] ?? name)
+    }
+
+    var level: Logger.Level { Logger.Level(rawValue: rawValue)! }
+}
+
+/// Runs a broker until it is told to stop.
+func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Bool = false) -> Never {
+    let signals = StopSignals()  // Before any other thread starts.
+    let sink = LogSink()
+    let level = options.logLevel.level
+    let audit = openAuditLog(properties)
+    let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, level: level, audit: audit) }
+    let running = Mutex<Node?>(nil)
+    let code = Atomic(EXIT_SUCCESS)
+    // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
+    let starter = HostThread("starter") {
+        do throws(SettingsProblems) {
+            let node = try Node(try readSettings(properties, logger), logger: logger, mayMove: mayMove)
+            running.withLock { $0 = node }
+            guard try node.waitUntilReady() else { return }
+            writeLine(node.readyLine, to: STDOUT_FILENO)
+            guard let why = node.waitForFailure() else { return }
+            writeLine("needletail: \(why)", to: STDERR_FILENO)
+            code.store(EXIT_FAILURE, ordering: .relaxed)
+            kill(getpid(), SIGTERM)
+        } catch {
+            sink.flush()
+            for problem in error.problems { writeLine("needletail: \(problem)", to: STDERR_FILENO) }
+            exit(EXIT_FAILURE)
+        }
+    }
+    signals.waitAndStop {
+        // One that is still in the making has answered nobody: it needs no end.
+        guard let node = running.withLock({ $0 }) else { return }
+        if !node.stop() { code.store(EXIT_FAILURE, ordering: .relaxed) }
+        _ = starter.join(by: SystemClock.instant().adding(milliseconds: 1000))
+    }
+    sink.flush()
+    audit?.flush()
+    _exit(code.load(ordering: .relaxed))  // Whatever other threads are at.
+}
+
+private func openAuditLog(_ properties: Properties) -> LogSink? {
+    guard let path = properties["audit.log.file"], !path.isEmpty else { return nil }
+    if let sink = LogSink.appending(to: path) { return sink }
+    _ = failure("audit.log.file: cannot open \(path): \(String(cString: strerror(errno))); create its directory or choose another file")
+    exit(EXIT_FAILURE)
+}
