@@ -3,6 +3,7 @@ import ClientRuntime
 import Glibc
 import Host
 import Logging
+import Loops
 import Platform
 import Server
 import Synchronization
@@ -34,6 +35,8 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, level: level, audit: audit) }
     let running = Mutex<Node?>(nil)
     let code = Atomic(EXIT_SUCCESS)
+    let service = ServiceNotifier(logger: logger)
+    service?.starting { startStatus(of: running.withLock { $0 }) }
     // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
     let starter = HostThread("starter") {
         do throws(SettingsProblems) {
@@ -41,17 +44,22 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }
             writeLine(node.readyLine, to: STDOUT_FILENO)
+            service?.ready(status: node.readyLine)
             guard let why = node.waitForFailure() else { return }
+            service?.stopping(status: "Failed: \(why)")
             writeLine("needletail: \(why)", to: STDERR_FILENO)
             code.store(EXIT_FAILURE, ordering: .relaxed)
             kill(getpid(), SIGTERM)
         } catch {
+            service?.stopping(
+                status: "Failed to start: \(error.problems.map { "\($0)" }.joined(separator: "; "))")
             sink.flush()
             for problem in error.problems { writeLine("needletail: \(problem)", to: STDERR_FILENO) }
             exit(EXIT_FAILURE)
         }
     }
     signals.waitAndStop {
+        service?.stopping(status: "Shutting down.")
         // One that is still in the making has answered nobody: it needs no end.
         guard let node = running.withLock({ $0 }) else { return }
         if !node.stop() { code.store(EXIT_FAILURE, ordering: .relaxed) }
@@ -62,9 +70,18 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     _exit(code.load(ordering: .relaxed))  // Whatever other threads are at.
 }
 
+private func startStatus(of node: Node?) -> String {
+    guard let quorum = node?.broker.quorum else { return "Opening the log directories." }
+    if !quorum.hasQuorum { return "Waiting for a quorum." }
+    return quorum.isCatchingUp
+        ? "Catching up with the metadata log." : "Recovering logs and joining the cluster."
+}
+
 private func openAuditLog(_ properties: Properties) -> LogSink? {
     guard let path = properties["audit.log.file"], !path.isEmpty else { return nil }
     if let sink = LogSink.appending(to: path) { return sink }
-    _ = failure("audit.log.file: cannot open \(path): \(String(cString: strerror(errno))); create its directory or choose another file")
+    _ = failure(
+        "audit.log.file: cannot open \(path): \(String(cString: strerror(errno))); create its directory or choose another file"
+    )
     exit(EXIT_FAILURE)
 }
