@@ -1,4 +1,5 @@
 // swift-tools-version: 6.2
+import Glibc
 import PackageDescription
 
 // Modules by layer, lowest first. A module is in `Sources/<layer>/<module>`, or in `Sources/<layer>` if it is the layer's only one.
@@ -57,6 +58,8 @@ let modules: [Module] = [
     Module(layer: .base, name: "Vocabulary"),
     Module(layer: .base, name: "CChecksums", kind: .c),
     Module(layer: .base, name: "CLinux", kind: .c),
+    Module(layer: .base, name: "CCommit", kind: .c),
+    Module(layer: .base, name: "CVersion", kind: .c, uses: ["CCommit"]),
     Module(layer: .base, name: "CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
     Module(layer: .base, name: "CEvent", kind: .system(pkgConfig: "libevent_extra", apt: "libevent-dev")),
     Module(layer: .base, name: "CJansson", kind: .system(pkgConfig: "jansson", apt: "libjansson-dev")),
@@ -131,7 +134,7 @@ let modules: [Module] = [
     Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS"],
          packages: ["Histogram"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
-         uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
+         uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
                 "Metadata", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime", "TLS", "Cryptography", "Authentication"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
@@ -225,13 +228,27 @@ let swiftSettings: [SwiftSetting] = [
     .unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release)),
 ] + canaries
 
+/// Whether a release build of the broker needs only glibc and OpenSSL at run time. That is the default on Debian 12.
+/// Other distributions lack some of the archives, or have an RE2 that also needs Abseil.
+let linksStatically: Bool = {
+    if let link = Context.environment["NEEDLETAIL_LINK"] {
+        guard link == "static" || link == "dynamic" else { fatalError("Set NEEDLETAIL_LINK to static or dynamic.") }
+        return link == "static"
+    }
+    guard let file = fopen("/etc/debian_version", "r") else { return false }
+    defer { fclose(file) }
+    return "12.".utf8.allSatisfy { fgetc(file) == $0 }
+}()
+let staticLink = LinkerSetting.unsafeFlags(
+    ["-Xclang-linker", "--config=\(Context.packageDirectory)/config/packaging/static-link.cfg"], .when(configuration: .release))
+
 @MainActor func target(_ module: Module) -> Target {
     let dependencies: [Target.Dependency] =
         module.uses.map { .target(name: $0) }
         + module.packages.map { .product(name: $0, package: products[$0]!.package) }
     let swiftSettings = swiftSettings + [.unsafeFlags(module.optimization.flags, .when(configuration: .release))]
     switch module.kind {
-    case .c: return .target(name: module.name, path: module.path)
+    case .c: return .target(name: module.name, dependencies: dependencies, path: module.path)
     case .cxx(let library):
         return .target(name: module.name, path: module.path, linkerSettings: [.linkedLibrary(library), .linkedLibrary("stdc++")])
     case .system(let pkgConfig, let apt):
@@ -240,7 +257,9 @@ let swiftSettings: [SwiftSetting] = [
         return .target(
             name: module.name, dependencies: dependencies, path: module.path, exclude: module.exclude, swiftSettings: swiftSettings)
     case .program:
-        return .executableTarget(name: module.name, dependencies: dependencies, path: module.path, swiftSettings: swiftSettings)
+        return .executableTarget(
+            name: module.name, dependencies: dependencies, path: module.path, swiftSettings: swiftSettings,
+            linkerSettings: module.name == "needletail" && linksStatically ? [staticLink] : nil)
     }
 }
 

@@ -205,7 +205,7 @@ def test_version():
     done = needletail("--version")
     assert done.returncode == 0 and done.stdout.strip()
     for command in (["start"], ["topic", "list"], ["znode", "get", "/"]):
-        assert needletail(*command, "--version").returncode == 64, "it is asked of the program, not of a command"
+        assert needletail(*command, "--version").stdout == done.stdout
 
 
 def test_dev_needs_nothing(tmp_path):

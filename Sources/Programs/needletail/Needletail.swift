@@ -1,4 +1,5 @@
 import ArgumentParser
+import CVersion
 import ClientRuntime
 import Glibc
 import Vocabulary
@@ -11,15 +12,14 @@ struct Needletail: ParsableCommand {
         abstract: "A Kafka-compatible broker and its command-line tools.",
         discussion: """
             To get started, run 'needletail dev', which starts a broker on 127.0.0.1:9092. 'needletail \
-            --version' prints the version.
+            --version' prints the version and the commit.
             """,
         groupedSubcommands: Commands.groups)
 
-    private static let version = "0.1.0"
-
-    /// The parser's own `--version` would be taken from every subcommand, where it means another thing: that of a znode.
     static func main() {
-        if CommandLine.arguments.dropFirst() == ["--version"] { return print(version) }
+        if VersionFlag.isGiven(in: CommandLine.arguments.dropFirst(), root: self) {
+            return print("\(String(cString: nt_release_number())) (commit \(String(cString: nt_build_commit())))")
+        }
         do {
             var command = try parseAsRoot()
             try command.run()
