@@ -15,7 +15,7 @@ package enum EntryDescription {
         case .leaderChange(let key): return ["leaderChange(\(key))"]
         case .voters(let set):
             return [
-                "voters(\(set.voters.map { "\($0.key) at \($0.host):\($0.port)" }.joined(separator: ", ")))"
+                "voters(\(set.voters.map { "\($0.key) at \(hostAndPort($0.host, $0.port))" }.joined(separator: ", ")))"
             ]
         case .transaction(let transaction):
             let lines =

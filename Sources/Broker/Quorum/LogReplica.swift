@@ -162,7 +162,7 @@ final class LogReplica {
         case .votersChanged(let voters):
             turn.log(
                 .info, "The quorum's voters changed.",
-                [("voters", voters.voters.map { "\($0.key.id)@\($0.host):\($0.port)" }.joined(separator: ","))])
+                [("voters", voters.voters.map { "\($0.key.id)@\(hostAndPort($0.host, $0.port))" }.joined(separator: ","))])
             news.append(.votersChanged)
         case .ignored(let message, let key, let doubt): ignored(message, from: key, doubt)
         }

@@ -24,7 +24,7 @@ package struct QuorumConfig {
 
     @_optimize(none)
     static func text(_ voters: VoterSet, _ observers: [ServerLine], zxid: Int64) -> String {
-        let members = voters.voters.map { "server.\($0.key.id)=\($0.host):\($0.port):participant" }
+        let members = voters.voters.map { "server.\($0.key.id)=\(hostAndPort($0.host, $0.port)):participant" }
         let others = observers.filter { voters.voter($0.id) == nil }.map(\.text)
         return (members + others + ["version=" + String(zxid, radix: 16)]).joined(separator: "\n")
     }

@@ -51,7 +51,7 @@ struct QuorumWatch {
                 .warning, "Cannot reach a voter.",
                 [
                     ("broker.id", id.map { "\($0)" } ?? "unknown"),
-                    ("peer", "\(address.host):\(address.port)"), ("reason", reason),
+                    ("peer", hostAndPort(address.host, address.port)), ("reason", reason),
                 ])
         }
     }

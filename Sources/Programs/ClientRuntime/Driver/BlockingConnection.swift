@@ -1,6 +1,7 @@
 import CLinux
 package import Client
 import Glibc
+import Platform
 package import TLS
 
 /// One connection, with or without TLS, for a single short exchange. Every wait has the same time limit.
@@ -24,13 +25,31 @@ package final class BlockingConnection {
 
     package init(to endpoint: Endpoint, tls: TLSContext?, timeoutMs: Int64) throws(Problem) {
         self.timeoutMs = timeoutMs
-        do { socket = try Socket(host: endpoint.host, port: endpoint.port) } catch {
-            throw .unreachable(error.description)
-        }
+        socket = try Self.connect(to: endpoint, timeoutMs: timeoutMs)
         if let tls { socket.tls = TLSSession(context: tls, descriptor: socket.fd, peerHost: endpoint.host) }
-        try wait(for: POLLOUT)
-        if let reason = socket.finishConnecting() { throw .unreachable(reason) }
         while try !isDone(socket.continueHandshake()) { try wait(for: socket.wantsWrite ? POLLOUT : POLLIN) }
+    }
+
+    /// Tries each address of the host: `localhost` may resolve to `::1` first while the server listens on IPv4 only.
+    private static func connect(to endpoint: Endpoint, timeoutMs: Int64) throws(Problem) -> Socket {
+        let addresses: [String]
+        do { addresses = try ResolverPool.ask(endpoint.host).get() } catch {
+            throw .unreachable(error.reason)
+        }
+        var reason = "no address"
+        for address in addresses {
+            do {
+                let socket = try Socket(host: address, port: endpoint.port)
+                var poller = pollfd(fd: socket.fd, events: Int16(POLLOUT), revents: 0)
+                let isLate = poll(&poller, 1, Int32(clamping: timeoutMs)) == 0
+                guard let failure = isLate ? "no response within \(timeoutMs) ms" : socket.finishConnecting()
+                else { return socket }
+                reason = failure
+            } catch {
+                reason = error.description
+            }
+        }
+        throw .unreachable(reason)
     }
 
     package func send(_ bytes: [UInt8]) throws(Problem) {

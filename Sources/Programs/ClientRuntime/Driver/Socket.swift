@@ -16,6 +16,8 @@ final class Socket {
     private(set) var isOpen = false
     /// Set before the connection is established.
     var tls: TLSSession?
+    /// The host's other addresses, to try if this one refuses the connection.
+    var untriedAddresses: [String] = []
     private var hasReceived = false
     var isWatchingWrites = true
     /// The last read filled all the space there was: more may wait. If not, epoll tells when there is more.

@@ -76,7 +76,7 @@ struct QuorumView {
     /// Where a voter listens for the others; nil for observers, and for one that is alone and listens nowhere.
     func endpoint(of id: Int32) -> String? {
         let listener = nodes.first { $0.nodeId == id }?.listeners.first { $0.port > 0 }
-        return listener.map { "\($0.host):\($0.port)" }
+        return listener.map { Endpoint(host: $0.host, port: Int32($0.port)).description }
     }
 }
 

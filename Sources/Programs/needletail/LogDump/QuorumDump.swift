@@ -1,6 +1,7 @@
 import ClientRuntime
 import Glibc
 import Records
+import Quorum
 import Vocabulary
 
 /// The quorum's own files in `__cluster_metadata-0`: snapshots of topics, configurations and znodes, `123-4.checkpoint`
@@ -95,7 +96,7 @@ struct QuorumDump {
         let id = try input.broker()
         let directory = try input.uuid()
         let host = try input.string()
-        return "\(id)@\(host):\(try input.integer(UInt16.self)):\(directory)"
+        return "\(id)@\(hostAndPort(host, try input.integer(UInt16.self))):\(directory)"
     }
 
     private static func termStart(_ input: inout FieldReader) throws(FieldError) -> String {
