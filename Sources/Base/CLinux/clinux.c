@@ -110,6 +110,8 @@ int nt_listen(const char *address, uint16_t port, int backlog) {
     if (fd < 0) return -1;
     int on = 1;
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) < 0) return closing(fd);
+    int off = 0;
+    if (storage.ss_family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) < 0) return closing(fd);
     if (bind(fd, (struct sockaddr *)&storage, length) < 0) return closing(fd);
     if (listen(fd, backlog) < 0) return closing(fd);
     return fd;

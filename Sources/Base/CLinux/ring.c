@@ -47,8 +47,10 @@ nt_ring *nt_ring_create(void) {
         ring->fd = (int)syscall(SYS_io_uring_setup, 8, &facts);
     }
     if (ring->fd < 0 || !(facts.features & IORING_FEAT_CQE_SKIP)) {
+        int reason = ring->fd < 0 ? errno : EOPNOTSUPP;
         if (ring->fd >= 0) close(ring->fd);
         free(ring);
+        errno = reason;
         return NULL;
     }
     ring->entries = facts.sq_entries;
@@ -58,7 +60,9 @@ nt_ring *nt_ring_create(void) {
     ring->completions = map(ring->fd, ring->completions_size, IORING_OFF_CQ_RING);
     ring->slots = map(ring->fd, facts.sq_entries * sizeof(struct io_uring_sqe), IORING_OFF_SQES);
     if (!ring->submissions || !ring->completions || !ring->slots) {
+        int reason = errno;
         nt_ring_destroy(ring);
+        errno = reason;
         return NULL;
     }
     char *submissions = ring->submissions, *completions = ring->completions;

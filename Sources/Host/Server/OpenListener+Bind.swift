@@ -18,13 +18,16 @@ extension OpenListener {
             if code != 0 { throw problem(String(cString: nt_resolve_error(code))) }
             address = String(decoding: found.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
         }
-        let descriptor = nt_listen(address, listener.port, backlog)
+        // An empty host is dual-stack, or IPv4 alone where IPv6 cannot be bound.
+        var descriptor = listener.host.isEmpty ? nt_listen("::", listener.port, backlog) : -1
+        if descriptor < 0 { descriptor = nt_listen(address, listener.port, backlog) }
         if descriptor < 0 {
             let hint =
                 switch errno {
                 case EADDRINUSE: "the port is in use; stop the other program or choose another port"
                 case EADDRNOTAVAIL:
                     "no network interface has this address; use a local address or an empty host"
+                case EAFNOSUPPORT: "IPv6 is disabled on this host; use an IPv4 address or an empty host"
                 case EACCES where listener.port < 1024: "permission denied; choose a port above 1023"
                 case let code: String(cString: strerror(code))
                 }

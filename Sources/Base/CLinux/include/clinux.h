@@ -39,7 +39,8 @@ int nt_signal_next(int fd);
 
 // ---- sockets ---------------------------------------------------------------------------------------------------
 
-/// A non-blocking TCP listener. `address` is numeric IPv4 or IPv6 ("0.0.0.0", "::"). -1 with errno.
+/// A non-blocking TCP listener. `address` is numeric IPv4 or IPv6 ("0.0.0.0", "::"). "::" also accepts IPv4,
+/// regardless of net.ipv6.bindv6only. -1 with errno.
 int nt_listen(const char *address, uint16_t port, int backlog);
 /// Accepts a non-blocking socket; writes the peer's address as text.
 int nt_accept(int listener, char *peer, size_t peer_capacity, uint16_t *peer_port);
@@ -89,6 +90,9 @@ int nt_readahead(int fd, int64_t position, size_t count);
 ssize_t nt_read_resident(int fd, void *buffer, size_t count, int64_t position);
 /// Pages of the range in the page cache (cachestat, Linux 6.5); -1 with ENOSYS before that.
 int64_t nt_cached_pages(int fd, int64_t position, int64_t count);
+/// Whether the page cache holds the whole range, by mapping it and calling mincore: 1, 0, or -1 if that fails. Slower
+/// than cachestat, but it sees through overlayfs.
+int nt_is_mapped_resident(int fd, int64_t position, int64_t count);
 /// Drops clean pages of the whole file from the page cache.
 int nt_drop_cache(int fd);
 /// An exclusive lock of the open file description, which also excludes POSIX locks of other processes.
@@ -103,7 +107,7 @@ int nt_open_direct(const char *path);
 
 /// Writes that go on by themselves (io_uring). One thread uses it.
 typedef struct nt_ring nt_ring;
-/// NULL where the kernel has none, or forbids it.
+/// NULL with errno where the kernel has none or forbids it, and with EOPNOTSUPP before Linux 5.17.
 nt_ring *nt_ring_create(void);
 /// No write may be under way.
 void nt_ring_destroy(nt_ring *ring);
@@ -119,6 +123,8 @@ int nt_ring_wait(nt_ring *ring);
 
 // ---- process ---------------------------------------------------------------------------------------------------
 
+/// The number of CPUs in the affinity mask of the process.
+int nt_affinity_cpus(void);
 /// Raises the soft limit of open files to the hard one. The limit now in force.
 int64_t nt_raise_descriptor_limit(void);
 void nt_ignore_sigpipe(void);

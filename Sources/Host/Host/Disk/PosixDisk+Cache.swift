@@ -11,7 +11,9 @@ extension PosixDisk {
         let last = (position + Int64(count) - 1) / pageBytes
         if knowsCachestat.load(ordering: .relaxed) {
             let cached = nt_cached_pages(descriptor, position, Int64(count))
-            if cached >= 0 { return cached >= last - first + 1 }
+            if cached > 0 { return cached >= last - first + 1 }
+            // On overlayfs the pages belong to the underlying file, and cachestat always counts none.
+            if cached == 0 { return nt_is_mapped_resident(descriptor, position, Int64(count)) == 1 }
             if errno == ENOSYS || errno == EPERM {
                 knowsCachestat.store(false, ordering: .relaxed)
             } else {
@@ -22,8 +24,9 @@ extension PosixDisk {
         var page = first
         while page <= last {
             var byte: UInt8 = 0
-            if nt_read_resident(descriptor, &byte, 1, max(position, page * pageBytes)) < 0, errno == EAGAIN {
-                return false
+            if nt_read_resident(descriptor, &byte, 1, max(position, page * pageBytes)) < 0 {
+                if errno == EAGAIN { return false }
+                if errno == EOPNOTSUPP { return nt_is_mapped_resident(descriptor, position, Int64(count)) != 0 }
             }
             page += page == last ? 1 : min(16, last - page)
         }

@@ -51,7 +51,7 @@ package final class WorkPool: Sendable {
     ///   - threadsMax: a core less than there are, so that the loops always have one.
     ///   - done: told of work that is through, on a thread of the pool.
     package init(
-        threadsMax: Int = max(1, min(8, sysconf(Int32(_SC_NPROCESSORS_ONLN)) - 1)),
+        threadsMax: Int = max(1, min(8, HostResources.current.cpus - 1)),
         done: @escaping @Sendable (WorkRequest) -> Void
     ) {
         self.threadsMax = threadsMax

@@ -1,8 +1,10 @@
 import CLinux
 import Glibc
+import Logging
 import Partitions
 import Platform
 import Ports
+import Synchronization
 import Vocabulary
 
 /// Durable writes that one loop has begun and that end by themselves: no thread waits for them, so none has to be woken twice.
@@ -13,9 +15,30 @@ final class WriteRing {
     private var lastToken: UInt64 = 0
 
     /// Nil where the kernel has no io_uring, or forbids it: the pool for syncs does it all then.
-    init?() {
-        guard let ring = nt_ring_create() else { return nil }
+    init?(logger: Logger) {
+        guard let ring = nt_ring_create() else {
+            Self.reportUnavailable(errno, to: logger)
+            return nil
+        }
         self.ring = ring
+    }
+
+    private static let hasReported = Atomic(false)
+
+    /// Once per process, although every loop tries to create a ring.
+    private static func reportUnavailable(_ code: Int32, to logger: Logger) {
+        guard !hasReported.exchange(true, ordering: .relaxed) else { return }
+        let reason =
+            switch code {
+            case EPERM, EACCES: "denied by a seccomp filter, a security module or the sysctl kernel.io_uring_disabled"
+            case ENOSYS: "not built into the kernel, or hidden by a seccomp filter"
+            case EOPNOTSUPP, EINVAL: "needs Linux 5.17 or newer"
+            case ENOMEM: "out of memory, or over the locked-memory limit (ulimit -l)"
+            default: String(cString: strerror(code))
+            }
+        logger.notice(
+            "io_uring is unavailable; journal writes use a thread pool instead.",
+            metadata: ["reason": "\(reason)", "errno": "\(code)"])
     }
 
     deinit { nt_ring_destroy(ring) }

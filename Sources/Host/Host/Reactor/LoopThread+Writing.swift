@@ -8,7 +8,7 @@ extension LoopThread {
     func beginToWrite(_ request: SyncRequest) -> Bool {
         guard case .journal = request.owner else { return false }
         if writes == nil, !hasNoWrites {
-            writes = WriteRing()
+            writes = WriteRing(logger: context.logger)
             hasNoWrites = writes == nil
             if let writes { watch(writes.descriptor, Self.writesWord) }
         }
