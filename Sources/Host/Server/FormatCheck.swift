@@ -11,9 +11,50 @@ enum FormatCheck {
         switch voters {
         case .members: problems += members.flatMap { firstVoter($0, among: members) }
         case .given(let given): problems += self.given(given) + members.flatMap { named($0, in: given) }
+        case .configured: problems += members.flatMap { configured($0, like: members[0]) }
+        case .standalone: problems += members.flatMap { standalone($0, count: members.count) }
         case .none: break
         }
         return problems
+    }
+
+    /// Whether the cluster has voters that are not among `members`.
+    static func isPartOfCluster(_ members: [StorageFormat.Member]) -> Bool {
+        members.allSatisfy { !$0.settings.broker.quorum.mayVote }
+            || members.contains { $0.settings.broker.quorum.mayVote && !missingVoters($0, among: members).isEmpty }
+    }
+
+    private static func missingVoters(_ member: StorageFormat.Member, among members: [StorageFormat.Member]) -> [QuorumSettings.Place] {
+        let ids = Set(members.map(\.settings.nodeID))
+        return member.settings.broker.quorum.places.filter { place in
+            place.id.map { !ids.contains($0.value) } ?? (members.count == 1)
+        }
+    }
+
+    /// Bootstrap servers do not say who votes, so a node that may vote needs `controller.quorum.voters`.
+    private static func configured(_ member: StorageFormat.Member, like first: StorageFormat.Member) -> [SettingsProblem] {
+        let (quorum, voters) = (member.settings.broker.quorum, StaticVoters(member.settings))
+        let message: String
+        if quorum.mayVote, voters.isEmpty {
+            message =
+                "controller.quorum.voters is not set, so the initial voters are unknown. Set it, or use --standalone "
+                + "or --initial-voters for a new cluster, or --no-initial-voters to join an existing one"
+        } else if !quorum.mayVote, voters.contains(member.settings.nodeID) {
+            message = "controller.quorum.voters lists this node, but process.roles lacks the controller role. Add the role, or remove the entry"
+        } else if quorum.mayVote, first.settings.broker.quorum.mayVote, !voters.hasSameIDs(as: StaticVoters(first.settings)) {
+            message = "controller.quorum.voters differs from that in \(first.file). List the same voters in every file"
+        } else {
+            return []
+        }
+        return [problem(member, message)]
+    }
+
+    private static func standalone(_ member: StorageFormat.Member, count: Int) -> [SettingsProblem] {
+        let quorum = member.settings.broker.quorum
+        if count > 1 { return [problem(member, "--standalone formats a single voter. Pass one file")] }
+        if !quorum.mayVote { return [problem(member, "--standalone needs the controller role in process.roles")] }
+        guard quorum.places.contains(where: { $0.id != nil }) else { return [] }
+        return [problem(member, "controller.quorum.voters lists other voters. Remove --standalone, or use controller.quorum.bootstrap.servers")]
     }
 
     /// No two brokers share an id or a directory.
@@ -50,21 +91,18 @@ enum FormatCheck {
                 : [
                     problem(
                         member,
-                        "this broker is not a voter (process.roles). Pass the voters' files too, or join an existing cluster with --cluster-id "
-                            + "ID --no-initial-voters")
+                        "this broker is not a voter (process.roles). Pass the cluster's id with --cluster-id, "
+                            + "or pass the voters' files too")
                 ]
         }
-        let ids = Set(members.map(\.settings.nodeID))
-        let missing = quorum.places.filter { place in
-            place.id.map { !ids.contains($0.value) } ?? (members.count == 1)
-        }
+        let missing = missingVoters(member, among: members)
         if !missing.isEmpty {
             return [
                 problem(
                     member,
                     "the quorum also includes "
-                        + "\(missing.map(\.description).joined(separator: ", ")). Pass the files of all initial voters together, "
-                        + "or list the voters with --initial-voters. To join an existing cluster, use --cluster-id ID "
+                        + "\(missing.map(\.description).joined(separator: ", ")). Pass the same --cluster-id on every node, "
+                        + "or the files of all initial voters together. To join an existing cluster, use --cluster-id ID "
                         + "--no-initial-voters")
             ]
         }

@@ -105,8 +105,8 @@ final class FormatStorage {
             if let identity = directory.identity {
                 if index == 0, let own, own.directory != identity.directoryID {
                     return
-                        "\(directory.path) has the directory.id \(identity.directoryID), but --initial-voters says "
-                        + "\(own.directory)"
+                        "\(directory.path) has the directory.id \(identity.directoryID), but the initial voters have "
+                        + "\(own.directory). Empty the directory, or join the cluster with --no-initial-voters"
                 }
             }
             let found = (try? directory.disk.list(""))?.filter(\.isDirectory).map(\.name).sorted() ?? []

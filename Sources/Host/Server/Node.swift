@@ -48,10 +48,8 @@ package final class Node: Sendable {
 
         var config = settings.broker
         config.endpoints = Self.endpoints(settings.advertised, open.clients)
-        config.quorum.endpoint =
-            Self.endpoints(
-                [settings.controllerAdvertised].compactMap { $0 }, open.controllers
-            ).first
+        let controller = config.quorum.endpoint.map { Listener(name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port)) }
+        config.quorum.endpoint = Self.endpoints([controller].compactMap { $0 }, open.controllers).first
         let syncNumbers = SyncNumbers()
         var reactorSettings = settings.reactor
         for material in tls { reactorSettings.tls[material.listener.name] = material.listener }

@@ -12,8 +12,12 @@ import Vocabulary
 /// the same command again completes it: directories that have their identity keep it.
 package struct StorageFormat {
     package enum Voters: Equatable, Sendable {
-        /// All members that may vote.
+        /// All members that may vote. If the cluster has other voters and its id is known, `configured` instead.
         case members
+        /// Those of each member's `controller.quorum.voters`; see `StaticVoters`.
+        case configured
+        /// The only member, whatever `controller.quorum.bootstrap.servers` lists. Other voters are added later.
+        case standalone
         case given([QuorumVoter])
         /// The members join a cluster that is there, and learn of its voters from it.
         case none
@@ -46,6 +50,15 @@ package struct StorageFormat {
     package func run(
         _ members: [Member], using generator: inout some RandomNumberGenerator
     ) throws(SettingsProblems) -> [String] {
+        var format = self
+        let knowsClusterID = clusterID != nil || members.contains { $0.settings.clusterID != nil }
+        if voters == .members, knowsClusterID, FormatCheck.isPartOfCluster(members) { format.voters = .configured }
+        return try format.format(members, using: &generator)
+    }
+
+    private func format(
+        _ members: [Member], using generator: inout some RandomNumberGenerator
+    ) throws(SettingsProblems) -> [String] {
         try refuse(FormatCheck.problems(members, voters))
         let storages = try members.map { member throws(SettingsProblems) in try FormatStorage(member) }
         let kept = storages.filter(\.isFormatted)
@@ -57,19 +70,20 @@ package struct StorageFormat {
             return leftAlone
         }
         let clusterID = try commonClusterID(storages) ?? UUID128(using: &generator).description
-        for storage in fresh { storage.choose(clusterID, own(storage), using: &generator) }
+        for storage in fresh { storage.choose(clusterID, own(storage, clusterID), using: &generator) }
         try refuse(storages.flatMap(\.ownerProblems))
-        try refuse(fresh.flatMap { $0.problems(own($0), mayRejoin: voters != .members && !$0.member.settings.broker.quorum.isAlone) })
+        let mayRejoin = voters != .members && voters != .standalone
+        try refuse(fresh.flatMap { $0.problems(own($0, clusterID), mayRejoin: mayRejoin && !$0.member.settings.broker.quorum.isAlone) })
         for storage in storages { try storage.lock() }
         let set: [QuorumVoter] =
             switch voters {
-            case .members: fresh.compactMap(\.voter)
-            case .given(let given): given
+            case .members, .standalone: fresh.compactMap(\.voter)
+            case .given, .configured: fresh.map { listedVoters($0, clusterID) }.first { !$0.isEmpty } ?? []
             case .none: []
             }
         for storage in fresh { try storage.writeIdentities() }
         for storage in fresh {
-            let known = storage.member.settings.broker.quorum.mayVote ? set : []
+            let known = set.contains { $0.id.value == storage.member.settings.nodeID } ? set : []
             try storage.writeUsers(BootstrapUsers(users: scramUsers, isInitialVoter: !known.isEmpty))
             try storage.writeVoters(known)
         }
@@ -101,9 +115,18 @@ package struct StorageFormat {
     }
 
     /// The voter that a member was said to be.
-    private func own(_ storage: FormatStorage) -> QuorumVoter? {
-        guard case .given(let given) = voters else { return nil }
-        return given.first { $0.id.value == storage.member.settings.nodeID }
+    private func own(_ storage: FormatStorage, _ clusterID: String) -> QuorumVoter? {
+        listedVoters(storage, clusterID).first { $0.id.value == storage.member.settings.nodeID }
+    }
+
+    /// The voters whose directory ids are fixed before any directory is formatted.
+    private func listedVoters(_ storage: FormatStorage, _ clusterID: String) -> [QuorumVoter] {
+        let settings = storage.member.settings
+        return switch voters {
+        case .given(let given): given
+        case .configured: StaticVoters(settings).voters(for: settings.nodeID, clusterID: clusterID)
+        case .members, .standalone, .none: []
+        }
     }
 
     private func refuse(_ problems: [SettingsProblem]) throws(SettingsProblems) {

@@ -16,15 +16,16 @@ struct Format: ParsableCommand {
             Never overwrites existing data. A standalone broker and 'needletail dev' format their \
             directories automatically.
 
-            With several files, their brokers become the initial voters of a new cluster. For brokers on \
-            different machines, run the command on each with the same --cluster-id and --initial-voters. \
-            Generate the ids with --random-uuid. To join an existing cluster, pass its id and \
-            --no-initial-voters.
+            Run the command on each node with the same --cluster-id, which --random-uuid generates. The \
+            initial voters are those of controller.quorum.voters. With controller.quorum.bootstrap.servers \
+            instead, name them with --initial-voters or --standalone. To add a node to an existing cluster, \
+            pass its id and --no-initial-voters. On one machine, pass all files at once.
 
             --add-scram creates the first users of a new cluster. Pass the same users on every machine if \
             the brokers log in to each other with SCRAM. Only derived keys are stored.
 
             Examples:
+              needletail format broker.properties --cluster-id ID
               needletail format config/cluster-1.properties config/cluster-2.properties config/cluster-3.properties
               needletail format broker.properties --cluster-id ID --initial-voters 1@a:9093:DIR1,2@b:9093:DIR2,3@c:9093:DIR3
               needletail format broker.properties --cluster-id ID --no-initial-voters
@@ -36,20 +37,26 @@ struct Format: ParsableCommand {
         help: "Configuration files, one for each broker.", completion: .file(extensions: ["properties"]))
     var files: [String] = []
 
-    @Option(name: .long, help: "The cluster id. (default: cluster.id from the files, or a random id)")
+    @Option(name: .shortAndLong, help: ArgumentHelp("A configuration file, as kafka-storage.sh takes it.", valueName: "file"))
+    var config: String?
+
+    @Option(name: [.customShort("t"), .long], help: "The cluster id. (default: cluster.id from the files, or a random id)")
     var clusterID: String?
 
     @Option(
-        name: .long,
+        name: [.customShort("I"), .long, .customLong("initial-controllers")],
         help: ArgumentHelp(
             "The initial voters. Each listed broker takes its directory id from this list.",
             valueName: "id@host:port:directory,..."))
     var initialVoters: String?
 
-    @Flag(name: .long, help: "Join an existing cluster and learn the voters from it.")
+    @Flag(name: [.customShort("N"), .long, .customLong("no-initial-controllers")], help: "Join an existing cluster and learn the voters from it.")
     var noInitialVoters = false
 
-    @Flag(name: .long, help: "Skip directories that are already formatted instead of failing.")
+    @Flag(name: .shortAndLong, help: "Make this node the only initial voter of a new cluster.")
+    var standalone = false
+
+    @Flag(name: [.customShort("g"), .long], help: "Skip directories that are already formatted instead of failing.")
     var ignoreFormatted = false
 
     @Option(
@@ -69,8 +76,14 @@ struct Format: ParsableCommand {
     @Flag(name: .long, help: "Print a random cluster or directory id and exit.")
     var randomUUID = false
 
+    private var allFiles: [String] { files + [config].compactMap { $0 } }
+
     func validate() throws {
         if randomUUID { return }
+        let files = allFiles
+        if standalone, noInitialVoters || initialVoters != nil {
+            throw ValidationError("--standalone cannot be used with --initial-voters or --no-initial-voters.")
+        }
         if files.isEmpty {
             throw ValidationError("Specify the brokers' configuration files, or --random-uuid.")
         }
@@ -99,10 +112,10 @@ struct Format: ParsableCommand {
         format.clusterID = clusterID
         format.ignoresFormatted = ignoreFormatted
         format.scramUsers = try scramUsers()
-        format.voters = noInitialVoters ? .none : try givenVoters().map { .given($0) } ?? .members
+        format.voters = noInitialVoters ? .none : try givenVoters().map { .given($0) } ?? (standalone ? .standalone : .members)
         var problems: [SettingsProblem] = []
         var members: [StorageFormat.Member] = []
-        for file in files {
+        for file in allFiles {
             let properties = try readProperties(file, override)
             do throws(SettingsProblems) {
                 members.append(StorageFormat.Member(file: file, settings: try BrokerSettings(properties)))

@@ -11,9 +11,7 @@ extension SettingsReader {
         if !roles.contains("broker") {
             add("process.roles", "controller-only nodes are not supported; set process.roles=broker,controller")
         }
-        quorum.endpoint = listener.map {
-            BrokerConfig.Endpoint(listener: $0.name, host: $0.host, port: Int32($0.port))
-        }
+        quorum.endpoint = listener.map { endpoint(of: me, $0) }
         quorum.places = places(of: me, listener)
         quorum.electionTimeoutMs = Int64(int("controller.quorum.election.timeout.ms"))
         quorum.restartWaitMs = Int64(int("controller.quorum.restart.wait.ms"))
@@ -39,6 +37,15 @@ extension SettingsReader {
             )
         }
         return quorum
+    }
+
+    /// A listener on all interfaces has no address of its own, so it is advertised as `controller.quorum.voters` lists it.
+    private func endpoint(of me: BrokerID, _ listener: Listener) -> BrokerConfig.Endpoint {
+        let listed = list("controller.quorum.voters").compactMap(QuorumSettings.Place.init(voter:)).first { $0.id == me }
+        guard let listed, ["", "0.0.0.0", "::"].contains(listener.host), listener.port != 0 else {
+            return BrokerConfig.Endpoint(listener: listener.name, host: listener.host, port: Int32(listener.port))
+        }
+        return BrokerConfig.Endpoint(listener: listener.name, host: listed.host, port: Int32(listed.port))
     }
 
     /// The other members' places; `me` among several voters must be there for them too.
@@ -72,14 +79,9 @@ extension SettingsReader {
 
     /// `1@host:9093`
     private mutating func voter(_ text: String) -> QuorumSettings.Place? {
-        let parts = text.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2, let id = Int32(parts[0]), id >= 0,
-            let address = Listener("CONTROLLER://\(parts[1])"), !address.host.isEmpty, address.port > 0
-        else {
-            add("controller.quorum.voters", "'\(text)' is not id@host:port, like 1@127.0.0.1:9093")
-            return nil
-        }
-        return QuorumSettings.Place(id: BrokerID(id), host: address.host, port: address.port)
+        let place = QuorumSettings.Place(voter: text)
+        if place == nil { add("controller.quorum.voters", "'\(text)' is not id@host:port, like 1@127.0.0.1:9093") }
+        return place
     }
 
     private static func isSame(_ a: Listener, _ b: Listener) -> Bool {
