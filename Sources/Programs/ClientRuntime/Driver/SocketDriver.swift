@@ -64,6 +64,9 @@ package final class SocketDriver<Machine: ClientMachine> {
     /// - Returns: false when it need not be waited for.
     func watch(_ fd: Int32) -> Bool { nt_epoll_add(epoll, fd, NT_READABLE, UInt64(fd)) == 0 }
 
+    /// Ends the wait in `turn` when the other driver has input, so that one thread can run both.
+    package func wake(for other: SocketDriver) { _ = watch(other.epoll) }
+
     func unwatch(_ fd: Int32) { nt_epoll_remove(epoll, fd) }
 
     /// Uses one machine, and lets it act on what was put in.
@@ -122,7 +125,11 @@ package final class SocketDriver<Machine: ClientMachine> {
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func establish(_ key: UInt64, _ socket: Socket, _ place: Place) {
-        if !socket.isConnected, let reason = socket.finishConnecting() { return lost(key, reason) }
+        if !socket.isConnected, let reason = socket.finishConnecting() {
+            guard !socket.untriedAddresses.isEmpty, let endpoint = endpoints[place] else { return lost(key, reason) }
+            drop(key)
+            return connect(place, socket.untriedAddresses, endpoint)
+        }
         if case .failed(let reason) = socket.continueHandshake() { return lost(key, reason) }
         dirty.append(key)
         guard socket.isOpen else { return }
@@ -216,6 +223,7 @@ package final class SocketDriver<Machine: ClientMachine> {
     private func connect(_ place: Place, _ addresses: [String], _ endpoint: Endpoint) {
         do throws(SystemError) {
             let socket = try Socket(host: addresses[0], port: endpoint.port)
+            socket.untriedAddresses = Array(addresses.dropFirst())
             socket.tls = tls.map { TLSSession(context: $0, descriptor: socket.fd, peerHost: endpoint.host) }
             endpoints[place] = endpoint
             lastKey += 1
