@@ -29,7 +29,7 @@ struct PropertiesTests {
         let properties = Properties(parsing: "a=1\r\n\r\na=2\r\n=3\r\nb=\\u12\r\na=1", source: "f")
         #expect(
             properties.problems.map(\.description) == [
-                "f:3: 'a' is set twice; first at f:1", "f:4: a property needs a name before '='",
+                "f:4: a property needs a name before '='",
                 "f:5: a Unicode escape needs four hex digits",
             ])
         #expect(properties["a"] == "1")

@@ -18,23 +18,30 @@ struct SettingsInputTests {
         #expect(properties.property("b")?.place == "f:4")
     }
 
-    @Test func `a stray CR does not end a comment`() {
-        #expect(Properties(parsing: "# one\rtwo\na=1\n", source: "f").text == "a=1\n")
+    @Test func `text after a stray CR in a comment does not prevent a start`() {
+        let properties = Properties(parsing: "# one\rtwo\na=1\n", source: "f")
+        #expect(properties.text == "a=1\n")
+        #expect(properties.warnings.map(\.place) == ["f:2"])
     }
 
-    @Test(arguments: ["# one\rnode.id=2\r\nnum.partitions=3\n", "broker.rack=a\rnode.id 2\nnum.partitions=3"])
-    func `a property that mixed line ends would hide is an error`(text: String) {
-        #expect(problem(text) == "f:1: the file mixes CR and LF line ends; convert them to LF")
+    @Test(arguments: [
+        "# one\rnode.id=2\r\nnum.partitions=3\n", "broker.rack=a\rnode.id 2\nnum.partitions=3",
+        "node.id=2\u{C}\r\r\n\n",
+    ])
+    func `line ends can be mixed`(text: String) throws {
+        #expect(try load(text).nodeID == 2)
     }
 
     @Test(arguments: [[0xFF, 0xFE, 0x61, 0], [0xFE, 0xFF, 0, 0x61], [0x61, 0, 0x3D, 0]] as [[UInt8]])
     func `UTF-16 is refused by name`(bytes: [UInt8]) {
         #expect(
-            problem(String(decoding: bytes, as: UTF8.self)) == "f: the file is not UTF-8; save it as UTF-8")
+            Properties(bytes: bytes, source: "f").problems.map(\.description) == [
+                "f: the file is not UTF-8; save it as UTF-8"
+            ])
     }
 
     @Test(arguments: [
-        "node.id=5\u{A0}", "node.id=2\u{C}", "node.id=2\r\r\n\n", "broker.id=\u{A0}5", "broker.id=-1",
+        "node.id=5\u{A0}", "broker.id=\u{A0}5", "broker.id=-1",
     ])
     func `a node id is never replaced by another`(text: String) {
         #expect(problem(text).contains("node.id"))

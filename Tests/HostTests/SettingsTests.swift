@@ -64,21 +64,20 @@ struct SettingsTests {
             node.id=one
             listeners=PLAINTEXT://127.0.0.1:9092
             lisseners=x
-            zookeeper.connect=localhost:2181
+            inter.broker.protocol.version=3.6
             retention.ms=1
             socket.request.max.bytes=-5
             a.name.like.no.other=1
             """)
-        #expect(found.count == 6)
+        #expect(found.count == 5)
         #expect(found[0].hasPrefix("f:1: Invalid value one for configuration node.id"))
         #expect(found[1] == "f:3: unknown property 'lisseners'; did you mean 'listeners'?")
-        #expect(found[2].hasPrefix("f:4: 'zookeeper.connect' is not needed"))
         #expect(
-            found[3]
+            found[2]
                 == "f:5: 'retention.ms' is a topic config, not a broker property; to change the default for all topics, set 'log.retention.ms'"
         )
-        #expect(found[4].hasPrefix("f:6: Invalid value -5"))
-        #expect(found[5] == "f:7: unknown property 'a.name.like.no.other'")
+        #expect(found[3].hasPrefix("f:6: Invalid value -5"))
+        #expect(found[4] == "f:7: unknown property 'a.name.like.no.other'")
     }
 
     @Test func `listeners must be such as can be served and reached`() {

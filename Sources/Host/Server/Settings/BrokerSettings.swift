@@ -45,10 +45,20 @@ package struct BrokerSettings: Sendable {
     package var warnings: [LogLine] = []
     /// Set by the operator, accepted, and without effect yet.
     package var withoutEffect: [String]
+    /// What the operator has set. `broker.properties` also has the defaults that depend on the machine.
+    let configured: [String: String]
+    /// Empty unless the settings come from `init(checking:)`.
+    private(set) var problems: [SettingsProblem] = []
 
     /// - Throws: every problem there is, with its place.
     package init(_ properties: Properties) throws(SettingsProblems) {
-        let properties = ConfigProviders.resolve(properties)
+        self.init(checking: properties)
+        if !problems.isEmpty { throw SettingsProblems(problems: problems) }
+    }
+
+    /// Reads as much as it can. A broker must not start with settings that have `problems`.
+    init(checking properties: Properties) {
+        let properties = properties.resolved
         var reader = SettingsReader(properties)
         reader.checkAll()
         nodeID = reader.nodeID()
@@ -56,10 +66,12 @@ package struct BrokerSettings: Sendable {
         let all = reader.listeners("listeners") ?? []
         let told = reader.listeners("advertised.listeners") ?? all
         let forReplicas = reader.list("controller.listener.names").map { $0.uppercased() }
-        listeners = all.filter { !forReplicas.contains($0.name) }
-        advertised = told.filter { !forReplicas.contains($0.name) }
+        let isBroker = reader.list("process.roles").contains("broker")
+        // A controller-only node serves no clients, and ignores their listeners.
+        listeners = all.filter { isBroker && !forReplicas.contains($0.name) }
+        advertised = told.filter { isBroker && !forReplicas.contains($0.name) }
         controllerListeners = all.filter { forReplicas.contains($0.name) }
-        controllerAdvertised = Self.first(forReplicas, of: told) ?? Self.first(forReplicas, of: all)
+        controllerAdvertised = Self.first(forReplicas, of: told) ?? Self.first(forReplicas, of: all).map(Self.withoutWildcard)
         zookeeperListeners = reader.addresses(
             "zookeeper.listeners", listener: ZooKeeperSettings.listenerName, like: "127.0.0.1:2181")
         let dirs = reader.list("log.dirs")
@@ -125,10 +137,11 @@ package struct BrokerSettings: Sendable {
         broker.zookeeper = reader.zookeeper()
         for property in properties.properties { broker.properties[property.name] = property.value }
         self.broker = broker
+        configured = broker.properties
         withoutEffect = properties.properties.map(\.name).filter {
             guard let definition = ConfigCatalogue.broker[$0] else { return false }
             guard definition.effect != .later else { return true }
-            guard let (listener, property) = TLSListenerSettings.split($0) else { return false }
+            guard let (listener, property) = TLSListenerSettings.split($0) else { return $0.hasPrefix("ssl.") && tls.isEmpty }
             if property.hasPrefix("ssl.") { return !tls.contains { $0.name.lowercased() == listener } }
             let isApplied = ["max.connection", "sasl.", "allow.plaintext", "connections.max.reauth.ms", "principal."].contains { property.hasPrefix($0) }
             return !isApplied || !listening.contains { $0.lowercased() == listener }
@@ -146,7 +159,8 @@ package struct BrokerSettings: Sendable {
                 "log.journal.dirs",
                 "lists \(journalDirs.count) directories, but log.dirs lists \(logDirs.count); set one per log directory, or one for all")
         }
-        if !reader.problems.isEmpty { throw SettingsProblems(problems: reader.problems) }
+        problems = reader.problems
+        if problems.isEmpty { MemoryDefaults.apply(to: &self, memoryBytes: HostResources.current.memoryBytes) }
     }
 
     private static func quotas(_ reader: SettingsReader) -> QuotaSettings {
@@ -164,7 +178,7 @@ package struct BrokerSettings: Sendable {
         broker.interBrokerListener ?? advertised.first { broker.security[$0.name].securityProtocol == .plaintext }?.name
     }
 
-    private static var cores: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
+    private static var cores: Int { HostResources.current.cpus }
     private static let yearMs = 366 * 24 * 3_600_000
 
     /// The listener that the earliest of `names` names.
@@ -172,9 +186,15 @@ package struct BrokerSettings: Sendable {
         names.lazy.compactMap { name in listeners.first { $0.name == name } }.first
     }
 
+    /// A wildcard address can be bound but not dialed. As in Kafka, it is advertised like an empty host.
+    private static func withoutWildcard(_ listener: Listener) -> Listener {
+        listener.host == "0.0.0.0" || listener.host == "::" ? Listener(name: listener.name, host: "", port: listener.port) : listener
+    }
+
     private func checkListeners(_ reader: inout SettingsReader, advertised told: [Listener]) {
         let forReplicas = Set(controllerListeners.map(\.name))
-        if listeners.isEmpty, !controllerListeners.isEmpty {
+        let isBroker = reader.list("process.roles").contains("broker")
+        if isBroker, listeners.isEmpty, !controllerListeners.isEmpty {
             reader.add("listeners", "no client listener is set; add one that is not in controller.listener.names")
         }
         if forReplicas.contains(ZooKeeperSettings.listenerName) {
@@ -183,7 +203,7 @@ package struct BrokerSettings: Sendable {
                 "\(ZooKeeperSettings.listenerName) is reserved for zookeeper.listeners; choose another name")
         }
         for listener in told
-        where !(listeners + controllerListeners).contains(where: { $0.name == listener.name }) {
+        where isBroker && !(listeners + controllerListeners).contains(where: { $0.name == listener.name }) {
             reader.add("advertised.listeners", "\(listener.name) is not one of 'listeners'; add it there, or remove it here")
         }
         if let name = broker.interBrokerListener, !listeners.contains(where: { $0.name == name }) {

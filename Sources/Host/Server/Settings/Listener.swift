@@ -42,7 +42,7 @@ package struct Listener: Equatable, Sendable, CustomStringConvertible {
     package static func list(_ text: String) -> Result<[Listener], SettingsProblem> {
         var found: [Listener] = []
         for item in text.split(separator: ",") {
-            let item = String(item.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
+            let item = PropertiesSyntax.trimmed(String(item))
             guard let listener = Listener(item) else {
                 return .failure(
                     SettingsProblem(

@@ -55,6 +55,7 @@ struct ListenerProtocols {
     subscript(listener: String) -> SecurityProtocol { byListener[listener] ?? .plaintext }
 
     private func chooseInterBrokerListener(_ clients: [Listener], _ reader: inout SettingsReader) -> String? {
+        if clients.isEmpty { return nil }
         let property = "security.inter.broker.protocol"
         let wanted = reader.text(property).flatMap(SecurityProtocol.init) ?? .plaintext
         if let name = reader.text("inter.broker.listener.name")?.uppercased() {

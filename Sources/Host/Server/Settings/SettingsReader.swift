@@ -132,33 +132,28 @@ struct SettingsReader {
     // MARK: - Suggestions
 
     /// - Parameter secret: the last known property, if it holds a secret. `name` may then be a line of its value.
-    private static func unknown(_ name: String, after secret: String?) -> String {
+    static func unknown(_ name: String, after secret: String?) -> String {
         let shown = Properties.withoutValue(name)
         if shown != name { return "expected '=' after '\(shown)'" }
         if let topic = ConfigCatalogue.topic[name] {
             let broker = topic.brokerSynonym.map { "; to change the default for all topics, set '\($0)'" } ?? ""
             return "'\(name)' is a topic config, not a broker property\(broker)"
         }
-        if isOfKafkasZooKeeper(name) {
-            return "'\(name)' is not needed: Needletail does not use an external ZooKeeper; remove the line"
-        }
-        let near = ConfigCatalogue.broker.names
-            .map { (name: $0, distance: distance(name, $0)) }
-            .filter { $0.distance <= max(2, name.count / 5) }
-            .min { $0.distance < $1.distance }
+        let near = nearestName(to: name)
         if near == nil, let secret {
             return "unknown property; remove it, or end the previous line with a backslash if it is part of '\(secret)'"
         }
-        return "unknown property '\(name)'" + (near.map { "; did you mean '\($0.name)'?" } ?? "")
+        return "unknown property '\(name)'" + (near.map { "; did you mean '\($0)'?" } ?? "")
     }
 
-    /// Kafka's own properties of the time when it needed a ZooKeeper. What else begins with `zookeeper.` is ours.
-    private static func isOfKafkasZooKeeper(_ name: String) -> Bool {
-        [
-            "zookeeper.connect", "zookeeper.connection.timeout.ms", "zookeeper.session.timeout.ms",
-            "zookeeper.set.acl", "zookeeper.max.in.flight.requests", "zookeeper.clientCnxnSocket",
-            "zookeeper.metadata.migration.enable",
-        ].contains(name) || name.hasPrefix("zookeeper.ssl.")
+    /// The property that `name` may be a misspelling of.
+    static func nearestName(to name: String) -> String? {
+        let limit = max(2, name.utf8.count / 5)
+        return ConfigCatalogue.broker.names
+            .filter { abs($0.utf8.count - name.utf8.count) <= limit }
+            .map { (name: $0, distance: distance(name, $0)) }
+            .filter { $0.distance <= limit }
+            .min { $0.distance < $1.distance }?.name
     }
 
     /// How many letters must be put in, taken out or changed (Levenshtein).

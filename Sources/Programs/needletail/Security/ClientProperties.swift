@@ -74,6 +74,7 @@ struct ClientProperties {
             }
             try add(name, parts.joined(separator: "\n") + "\n", isJava: isJava, line: index + 1)
         }
+        try resolveProviders()
     }
 
     /// An empty value counts as unset.
@@ -138,6 +139,31 @@ struct ClientProperties {
         entries.removeAll { $0.name == name }
         entries.append(Entry(name: name, value: value, line: line))
     }
+
+    /// Replaces `${NAME:PATH:KEY}` as in a broker's file. A property that only other clients read may stay unresolved.
+    private mutating func resolveProviders() throws(SettingsProblem) {
+        guard self["config.providers"] != nil else { return }
+        let providers = ConfigProviders { [self] in self[$0] }
+        entries.removeAll { $0.name.hasPrefix("config.providers") }
+        for (index, entry) in entries.enumerated() {
+            let isRead =
+                Self.mentionsSecurity(entry.name) || Self.otherNamesRead.contains(where: entry.name.hasPrefix)
+            if isRead, let name = providers.unknownProvider(in: entry.value) {
+                throw problem(
+                    entry.name, "add the provider \(name) to config.providers, or write the value itself")
+            }
+            do {
+                entries[index] = Entry(
+                    name: entry.name, value: try providers.substitute(entry.value), line: entry.line)
+            } catch {
+                if isRead { throw problem(entry.name, error.message) }
+            }
+        }
+    }
+
+    private static let otherNamesRead: [String] = [
+        "client.id", "group.", "https.", "metadata.broker.list", "zookeeper.",
+    ]
 
     private static func mentionsSecurity(_ line: String) -> Bool {
         let letters = line.lowercased().filter { $0.isASCII && $0.isLetter }
