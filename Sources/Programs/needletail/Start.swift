@@ -5,47 +5,51 @@ import Logging
 import Server
 import Vocabulary
 
-/// `needletail start`: one broker, as its configuration file says.
+/// `needletail start`: one broker, as its configuration file or the environment says.
 struct Start: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Start a broker from a configuration file.",
+        abstract: "Start a broker from a configuration file or the environment.",
         discussion: """
             The file uses Kafka's property names; see docs/configuration.md. The broker prints one line to \
             standard output when it is ready. Logs go to standard error. SIGTERM or SIGINT starts a controlled \
             shutdown, and a second signal exits immediately.
 
+            With --env, the broker reads the variables of the Apache, Confluent and Bitnami Kafka images, and \
+            formats empty log directories.
+
             Examples:
               needletail start config/broker.properties
               needletail start broker.properties --override node.id=2 --override listeners=PLAINTEXT://127.0.0.1:9093
+              KAFKA_NODE_ID=1 KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 needletail start --env
             """)
 
-    @Argument(help: "The configuration file.", completion: .file(extensions: ["properties"]))
-    var file: String
-
-    @Option(
-        name: .long,
-        help: ArgumentHelp(
-            "Override a property of the file. May be repeated.", valueName: "name=value"))
-    var override: [String] = []
-
+    @OptionGroup var source: ConfigSourceOptions
     @OptionGroup var logging: LoggingOptions
 
     func run() throws {
-        runBroker(try readProperties(file, override), logging)
+        runBroker(source.env ? FirstStartFormat.run(try source.environment()) : try source.properties().resolved, logging)
     }
 }
 
 /// A configuration file, with what the command line sets over it.
 func readProperties(_ file: String, _ overrides: [String]) throws -> Properties {
-    guard let text = readText(file) else {
+    guard let bytes = readBytes(file) else {
         throw failure("\(file): \(String(cString: strerror(errno))); specify the path of a configuration file")
     }
-    var properties = Properties(parsing: text, source: file)
+    var properties = Properties(bytes: bytes, source: file)
     for assignment in overrides { properties.override(assignment) }
     return properties
 }
 
 func readSettings(_ properties: Properties, _ logger: Logger) throws(SettingsProblems) -> BrokerSettings {
+    let properties = properties.resolved
+    for note in properties.notes { logger.info("Formatted the storage for the first start.", metadata: ["detail": "\(note)"]) }
+    for warning in properties.warnings {
+        logger.warning("The configuration may not be what was intended.", metadata: ["source": "\(warning.place)", "reason": "\(warning.message)"])
+    }
+    for ignored in properties.ignored where ignored.deservesWarning {
+        logger.warning("Ignored a property.", metadata: ["property": "\(ignored.name)", "source": "\(ignored.place)", "reason": "\(ignored.reason)"])
+    }
     let settings = try BrokerSettings(properties)
     if !settings.withoutEffect.isEmpty {
         logger.notice(
