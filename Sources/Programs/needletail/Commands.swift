@@ -3,13 +3,18 @@ import ArgumentParser
 /// The subcommands, grouped as `--help` lists them.
 enum Commands {
     static let groups = [
-        CommandGroup(name: "Broker", subcommands: [Start.self, Dev.self, Format.self, ClusterCommand.self]),
+        CommandGroup(
+            name: "Broker",
+            subcommands: [Start.self, Dev.self, Format.self, ConfigCommand.self, ClusterCommand.self]),
         CommandGroup(
             name: "Client",
             subcommands: [
-                TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self, TransactionCommand.self, ZnodeCommand.self,
+                TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self,
+                TransactionCommand.self, ZnodeCommand.self,
             ]),
-        CommandGroup(name: "Security", subcommands: [CertificateCommand.self, UserCommand.self, ACLCommand.self, QuotaCommand.self]),
+        CommandGroup(
+            name: "Security",
+            subcommands: [CertificateCommand.self, UserCommand.self, ACLCommand.self, QuotaCommand.self]),
         CommandGroup(name: "Tools", subcommands: [LogCommand.self, BenchCommand.self]),
     ]
 }
