@@ -82,6 +82,13 @@ struct ContainerEnvironmentTests {
         #expect(error?.problems.first?.place == variable)
     }
 
+    @Test func `a container without any configuration advertises localhost`() {
+        #expect(
+            ContainerEnvironment(["CLUSTER_ID": "a"]).properties["advertised.listeners"]
+                == "PLAINTEXT://localhost:9092")
+        #expect(ContainerEnvironment(["KAFKA_NODE_ID": "2"]).properties["advertised.listeners"] == nil)
+    }
+
     @Test func `two cluster ids are refused`() {
         #expect(
             read(["CLUSTER_ID": "a", "KAFKA_KRAFT_CLUSTER_ID": "b"]).problems.map(\.place) == [

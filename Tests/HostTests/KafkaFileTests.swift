@@ -82,6 +82,11 @@ struct KafkaFileTests {
         #expect(settings.controllerListeners.map(\.port) == [rest.contains("9093") ? 9094 : 9093])
     }
 
+    @Test func `quotation marks around a value are pointed out`() {
+        #expect(problems("num.partitions=\"3\"").first?.hasSuffix("remove the quotation marks") == true)
+        #expect(read("broker.rack='a'").warnings.map(\.place) == ["f:1"])
+    }
+
     @Test func `the env provider needs no class, but must be listed`() throws {
         let path = try #require(ProcessInfo.processInfo.environment["PATH"])
         #expect(read("config.providers=env\nbroker.rack=${env:PATH}")["broker.rack"] == path)

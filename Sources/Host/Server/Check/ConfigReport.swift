@@ -47,11 +47,11 @@ package struct ConfigReport {
             checkKeyStores(resolved)
             checkDirectories(formatsAtStart: formatsAtStart)
         }
+        hideProvidedValues(written, resolved)
         entries = written.properties.compactMap { entry(for: $0, resolved) }
         entries += resolved.ignored.map {
             Entry(name: $0.name, value: nil, place: $0.place, status: .noEffect, reason: $0.reason)
         }
-        hideProvidedValues(written, resolved)
     }
 
     /// Reads the stored values from the broker's metadata log.
@@ -155,16 +155,19 @@ package struct ConfigReport {
 
     /// A message may quote a value that came from a provider, which is treated as a secret whatever the property is.
     private mutating func hideProvidedValues(_ written: Properties, _ resolved: Properties) {
-        for property in written.properties
-        where resolved[property.name].map({ $0.exact != property.value.exact }) == true {
-            let message = "\(property.name): the value that the provider returned cannot be used"
-            guard ConfigCatalogue.broker[property.name]?.isSensitive == false else { continue }
-            errors = errors.map {
-                $0.place == property.place ? SettingsProblem(place: $0.place, message: message) : $0
+        for property in written.properties where ConfigCatalogue.broker[property.name]?.isSensitive == false {
+            guard let provided = resolved[property.name], provided.exact != property.value.exact else {
+                continue
             }
-            for index in entries.indices
-            where entries[index].place == property.place && entries[index].status == .unsupported {
-                entries[index].reason = message
+            errors = errors.map { error in
+                guard error.place == property.place else { return error }
+                // Otherwise it may quote a part of the value, or the replacement could garble it.
+                let isQuotedWhole = provided.count > 3 && error.message.contains(provided)
+                let general = "\(property.name): the value that the provider returned cannot be used"
+                return SettingsProblem(
+                    place: error.place,
+                    message: isQuotedWhole ? error.message.replacing(provided, with: property.value) : general
+                )
             }
         }
     }

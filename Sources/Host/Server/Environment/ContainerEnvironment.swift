@@ -51,6 +51,10 @@ package struct ContainerEnvironment {
         if let dataDirectory, properties["log.dir"] == nil {
             properties.setDefault("log.dirs", dataDirectory.value, place: dataDirectory.name)
         }
+        // As the Apache image does without any configuration, so that a published port works from the host.
+        if properties.properties.allSatisfy({ $0.name == "cluster.id" }) {
+            properties.setDefault("advertised.listeners", "PLAINTEXT://localhost:9092")
+        }
         chooseVolume()
         keyStores.apply(to: &properties)
         scramUsers = bitnami.apply(to: &properties)

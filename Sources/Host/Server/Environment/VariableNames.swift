@@ -29,8 +29,7 @@ enum VariableNames {
         "KAFKA_CONF_DIR", "KAFKA_CONF_FILE",
         "KAFKA_DAEMON_GROUP", "KAFKA_DAEMON_USER", "KAFKA_ENABLE_KRAFT", "KAFKA_HOME",
         "KAFKA_INITSCRIPTS_DIR", "KAFKA_SCALA_VERSION",
-        "KAFKA_VERSION", "KAFKA_VOLUME_DIR", "KAFKA_ZOOKEEPER_PASSWORD", "KAFKA_ZOOKEEPER_PROTOCOL",
-        "KAFKA_ZOOKEEPER_USER",
+        "KAFKA_VERSION", "KAFKA_VOLUME_DIR",
     ]
 
     /// What a variable is for, if it is known not to be a property.
@@ -46,7 +45,7 @@ enum VariableNames {
             return "it configures JMX; metrics are served on http.listener"
         }
         if variable.hasSuffix("_OPTS") || variable == "KAFKA_DEBUG" { return "it configures the JVM" }
-        if ofImage.contains(variable) || variable.hasPrefix("KAFKA_ZOOKEEPER_TLS_") {
+        if ofImage.contains(variable) {
             return "it configures the scripts of another image"
         }
         return nil

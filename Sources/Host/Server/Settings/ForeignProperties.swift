@@ -44,6 +44,8 @@ enum ForeignProperties {
         "zookeeper.metadata.migration.enable", "zookeeper.metadata.migration.min.batch.size",
         "zookeeper.sasl.enabled",
         "zookeeper.session.timeout.ms", "zookeeper.set.acl", "zookeeper.sync.time.ms",
+        // From the variables of Bitnami's image.
+        "zookeeper.password", "zookeeper.protocol", "zookeeper.user",
     ]
 
     private static let clientProperties: Set<String> = [
@@ -61,7 +63,9 @@ enum ForeignProperties {
         if undocumented.contains(name) || name.hasPrefix("internal.metadata.") {
             return "it tunes Kafka's internals; remove it"
         }
-        if zooKeeperClient.contains(name.lowercased()) || name.hasPrefix("zookeeper.ssl.") {
+        if zooKeeperClient.contains(name.lowercased()) || name.hasPrefix("zookeeper.ssl.")
+            || name.hasPrefix("zookeeper.tls.")
+        {
             return "Needletail does not use an external ZooKeeper; remove it"
         }
         if clientProperties.contains(name) { return "it is a client property; remove it" }
@@ -107,7 +111,10 @@ enum ForeignProperties {
         case "sasl.mechanism" where !DeclaredListeners(properties).usesSASL:
             return
                 "this client property does not secure a broker, and no listener uses SASL; see docs/security.md"
-        case _ where property.name.hasPrefix("zookeeper.ssl."):
+        case "zookeeper.password", "zookeeper.user":
+            if (properties["zookeeper.listeners"] ?? "").isEmpty { return nil }
+            return "it does not secure zookeeper.listeners; set zookeeper.sasl.jaas.config instead"
+        case _ where property.name.hasPrefix("zookeeper.ssl.") || property.name.hasPrefix("zookeeper.tls."):
             if (properties["zookeeper.listeners"] ?? "").isEmpty
                 || DeclaredListeners(properties)["ZOOKEEPER"].usesTLS
             {

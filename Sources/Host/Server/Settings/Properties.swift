@@ -67,6 +67,10 @@ package struct Properties: Sendable {
         String(PropertiesSyntax.trimmed(text).prefix { !$0.isWhitespace && !"=:\u{FF1D}\u{FF1A}".contains($0) })
     }
 
+    static func isQuoted(_ value: String) -> Bool {
+        value.count > 1 && value.first == value.last && (value.first == "\"" || value.first == "'")
+    }
+
     package mutating func setDefault(_ name: String, _ value: String, place: String = "default") {
         if self[name] == nil { set(name, value, place: place) }
     }
@@ -80,6 +84,10 @@ package struct Properties: Sendable {
         var result = self
         ForeignProperties.remove(from: &result)
         ConfigProviders.resolve(&result)
+        for property in result.properties where Self.isQuoted(property.value) {
+            guard [.string, .list, .password].contains(ConfigCatalogue.broker[property.name]?.type) else { continue }
+            result.warn(property.place, "the quotation marks are part of the value of '\(property.name)'")
+        }
         result.isResolved = true
         return result
     }

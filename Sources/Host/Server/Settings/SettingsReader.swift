@@ -48,7 +48,7 @@ struct SettingsReader {
         if property.value.drop(while: { $0 != " " && $0 != "\t" }).contains("#") {
             return "invalid value for '\(property.name)'; a comment needs its own line"
         }
-        return error.message
+        return error.message + (Properties.isQuoted(property.value) ? "; remove the quotation marks" : "")
     }
 
     /// The value in force: the operator's, or the default. Nil also where the operator's is bad.

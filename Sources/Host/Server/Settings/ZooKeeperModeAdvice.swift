@@ -20,7 +20,7 @@ enum ZooKeeperModeAdvice {
             SettingsProblem(
                 place: connect.place,
                 message:
-                    "'zookeeper.connect' is not needed: Needletail does not use an external ZooKeeper. For a single broker, replace it with:"
+                    "'zookeeper.connect' is not needed: Needletail does not use an external ZooKeeper. For a single broker, remove it and set:"
             )
         ]
             + (lines.map { "    \(spelled($0.name))=\($0.value)" } + [cluster]).map {
