@@ -128,7 +128,7 @@ struct QuorumSettingsTests {
             "controller.quorum.bootstrap.servers=:1",
             "f:1: controller.quorum.bootstrap.servers: ':1' needs a host"
         ),
-        ("process.roles=controller", "f:1: process.roles: controller-only nodes are not supported"),
+        ("process.roles=controller", "f:1: process.roles: a controller-only node needs a controller listener"),
         ("process.roles=brocker", "f:1: Invalid value brocker for configuration process.roles"),
         ("broker.heartbeat.interval.ms=9000", "f:1: broker.heartbeat.interval.ms: 9000 ms must be less than"),
         (
@@ -171,7 +171,6 @@ struct QuorumSettingsTests {
             "zookeeper.ticktime=1",
             "f:1: unknown property 'zookeeper.ticktime'; did you mean 'zookeeper.tickTime'?"
         ),
-        ("zookeeper.ssl.client.enable=true", "f:1: 'zookeeper.ssl.client.enable' is not needed"),
     ])
     func `what cannot be is refused with its line`(text: String, problem: String) {
         let found = problems(text)

@@ -37,7 +37,7 @@ package final class UnregisterBrokerHandler: AnyBrokerHandler {
         }
         let id = BrokerID(request.brokerId)
         // A running broker would not notice, and its partitions would have no leader until it restarts.
-        if loop.image.broker(id)?.isFenced == false {
+        if loop.image.node(id)?.isFenced == false {
             return respond(MetadataError(.invalidRequest, "Broker \(id) is running: stop it first."))
         }
         controller.submit(.unregisterBroker(id)) { respond($0.error) }

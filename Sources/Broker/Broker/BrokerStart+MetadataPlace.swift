@@ -22,7 +22,7 @@ extension BrokerStart {
         for disk in disks.dropFirst() where disk.exists(log) {
             throw StartError(
                 "The metadata log (\(log)) is in \(disk.name), but the first entry of log.dirs is \(first.name). "
-                    + "List \(disk.name) first.")
+                    + "List \(disk.name) first. If metadata.log.dir is set, it must name that directory.")
         }
         for disk in disks where isAlone {
             guard let partition = try? LogDirectory.partitions(on: disk).first else { continue }

@@ -39,6 +39,9 @@ package struct BrokerStart: Sendable {
                 "Cannot use the first log directory, \(disks.first?.name ?? "none"), which holds the metadata log: "
                     + (opened.first?.failure ?? "log.dirs is empty"))
         }
+        if config.hasMetadataOnlyDirectory, opened.dropFirst().allSatisfy({ $0.directory == nil }) {
+            throw StartError("Cannot use any directory of log.dirs: \(opened.last?.failure ?? "there is none")")
+        }
         self.opened = opened
         self.directory = directory
         self.seed = chance.next()
@@ -54,7 +57,10 @@ package struct BrokerStart: Sendable {
 
     /// The quorum loop, with what its log and its newest snapshot hold. Blocks for reading.
     package func quorumLoop(now: Moment) throws(StartError) -> QuorumLoop {
-        try QuorumLoop(broker, directory, seed: seed, now: now)
+        let loop = try QuorumLoop(broker, directory, seed: seed, now: now)
+        // Only now, when the metadata log exists.
+        DirectoryRoles.mark(opened.compactMap { $0.directory?.disk }, broker.config)
+        return loop
     }
 
     /// The control loop, which waits for the quorum.
@@ -78,16 +84,18 @@ package struct BrokerStart: Sendable {
         var opened: [OpenedDirectory] = []
         let settings = config.journalBytesMax > 0 ? Journal.Settings(bytesMax: config.journalBytesMax) : nil
         for (disk, place) in zip(disks, journals) {
+            let isMetadataOnly = config.hasMetadataOnlyDirectory && opened.isEmpty
             let identity = DirectoryIdentity(
                 clusterID: clusterID, nodeID: config.nodeID, directoryID: UUID128(using: &random))
             do throws(LogDirectoryError) {
                 let directory = try LogDirectory.open(disk, identity: identity)
                 let journal = try directory.beginJournal(
-                    on: place, id: UUID128(using: &random), settings: settings, repairs: !config.quorum.isAlone)
+                    on: place, id: UUID128(using: &random), settings: isMetadataOnly || config.isControllerOnly ? nil : settings,
+                    repairs: !config.quorum.isAlone)
                 opened.append(
                     OpenedDirectory(
                         disk: BrokerDisk(disk: disk, directoryID: directory.identity.directoryID, journal: journal),
-                        directory: directory, failure: nil))
+                        directory: directory, failure: nil, isMetadataOnly: isMetadataOnly))
             } catch {
                 if let error = fatal(error) { throw error }
                 let broken = BrokerDisk(disk: disk, directoryID: ReplicaDirectory.lost)

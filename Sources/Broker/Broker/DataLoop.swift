@@ -26,7 +26,13 @@ package final class DataLoop {
 
     package func open(listener: String, peer: String, now: Moment) -> BrokerConnection {
         loop.begin(at: now)
-        return services.connections.open(listener: listener, address: peer)
+        return classified(services.connections.open(listener: listener, address: peer))
+    }
+
+    private func classified(_ connection: BrokerConnection) -> BrokerConnection {
+        connection.isOnControllerListener = loop.broker.config.controllerListeners.contains(
+            connection.listener)
+        return connection
     }
 
     package func dialed(_ token: UInt64, peer: String, now: Moment) -> BrokerConnection? {
@@ -83,7 +89,7 @@ package final class DataLoop {
 
     package func adopt(_ origin: RequestOrigin, peer: String, now: Moment) -> BrokerConnection {
         loop.begin(at: now)
-        return services.connections.adopt(origin, address: peer)
+        return classified(services.connections.adopt(origin, address: peer))
     }
 
     // MARK: - Messages and time

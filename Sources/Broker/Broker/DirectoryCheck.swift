@@ -32,6 +32,7 @@ package enum DirectoryCheck {
                         + "one is a copy of the other. Remove the copy from log.dirs.")
             }
         }
+        try DirectoryRoles.check(disks, config)
         try BrokerStart.checkMetadataPlace(disks, isAlone: config.quorum.isAlone)
         if let first = disks.first, !config.quorum.isAlone {
             try checkFormatted(first, clusterID: cluster?.id)

@@ -37,7 +37,9 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         }
         if isMisrouted(request, reply.context.origin) { return reply.fail(.rebootstrapRequired) }
         var response = ApiVersionsResponse()
-        response.apiKeys = apis.map(ApiVersionsResponse.ApiVersion.init)
+        let isController = loop.broker.config.controllerListeners.contains(reply.context.origin.listener)
+        response.apiKeys = (isController ? apis.filter { ControllerListener.serves($0.key) } : apis).map(
+            ApiVersionsResponse.ApiVersion.init)
         if reply.version >= 3 {
             if let connection = connections[reply.context.origin.connection], !identify(request, connection) {
                 return reply.fail(.clusterAuthorizationFailed)
@@ -53,6 +55,8 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         let current = connection.client.origin
         if case .forwarded = current.proof { return true }
         let isPeer = request.clientSoftwareName == PeerConnections.softwareName
+        // Brokers neither replicate nor forward through a controller listener.
+        if isPeer, connection.isOnControllerListener { return false }
         var (principal, address, proof) = (current.principal, current.address, current.proof)
         let forwards = isPeer && !request.forwardedPrincipal.isEmpty
         if isPeer, !connections.authenticator.admitAsBroker(connection, forwards: forwards) { return false }

@@ -1,5 +1,6 @@
 package import Loops
 package import Messages
+import Partitions
 package import Requests
 package import Vocabulary
 
@@ -23,29 +24,79 @@ package final class DescribeClusterHandler: AnyBrokerHandler {
 
     @_optimize(none)
     package func handle(_ request: DescribeClusterRequest, _ reply: Reply<DescribeClusterResponse>) {
+        let isController = loop.broker.config.controllerListeners.contains(reply.context.origin.listener)
+        let own: EndpointType = isController ? .controller : .broker
         var response = DescribeClusterResponse()
-        response.endpointType = 1
-        guard request.endpointType == 1 else {
-            let isController = request.endpointType == 2
-            response.errorCode =
-                (isController ? ErrorCode.mismatchedEndpointType : .unsupportedEndpointType).rawValue
-            response.errorMessage =
-                isController
-                ? "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER"
-                : "Unsupported endpoint type \(request.endpointType)"
+        response.endpointType = reply.version == 0 ? EndpointType.broker.rawValue : own.rawValue
+        if let (code, message) = rejection(of: request, by: own, reply.context) {
+            (response.errorCode, response.errorMessage) = (code.rawValue, message)
             return reply.send(response)
         }
-        let view = loop.view(for: reply.context)
-        (response.clusterId, response.controllerId) = (view.clusterID, view.controllerID.value)
+        response.clusterId = loop.broker.clusterID
+        if isController {
+            describeVoters(in: &response)
+        } else {
+            describeBrokers(request, reply.context, in: &response)
+        }
+        if request.includeClusterAuthorizedOperations {
+            response.clusterAuthorizedOperations = loop.permissions(for: reply.context).clusterOperations
+        }
+        reply.send(response)
+    }
+
+    private enum EndpointType: Int8 {
+        case broker = 1
+        case controller = 2
+
+        var name: String { self == .broker ? "BROKER" : "CONTROLLER" }
+    }
+
+    @_optimize(none)
+    private func rejection(
+        of request: DescribeClusterRequest, by own: EndpointType, _ context: RequestContext
+    ) -> (ErrorCode, String)? {
+        // As in Kafka, a controller requires this of every client, since they all begin with this request.
+        if own == .controller,
+            let denial = loop.permissions(for: context).denial(of: Access(.alter, .cluster))
+        {
+            return (
+                denial, "A client of the controller listener needs an ACL that allows ALTER on the cluster."
+            )
+        }
+        guard let wanted = EndpointType(rawValue: request.endpointType) else {
+            return (.unsupportedEndpointType, "Unsupported endpoint type \(request.endpointType)")
+        }
+        if wanted == own { return nil }
+        return (
+            context.version == 0 ? .invalidRequest : .mismatchedEndpointType,
+            "The request was sent to an endpoint of type \(own.name), but we wanted an endpoint of type \(wanted.name)"
+        )
+    }
+
+    @_optimize(none)
+    private func describeBrokers(
+        _ request: DescribeClusterRequest, _ context: RequestContext,
+        in response: inout DescribeClusterResponse
+    ) {
+        let view = loop.view(for: context)
+        response.controllerId = view.controllerID.value
         response.brokers = view.nodes(includingFenced: request.includeFencedBrokers).map { node in
             var broker = DescribeClusterResponse.DescribeClusterBroker()
             (broker.brokerId, broker.host, broker.port) = (node.id.value, node.host, node.port)
             (broker.rack, broker.isFenced) = (node.rack, node.isFenced)
             return broker
         }
-        if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = loop.permissions(for: reply.context).clusterOperations
+    }
+
+    @_optimize(none)
+    private func describeVoters(in response: inout DescribeClusterResponse) {
+        let leader = loop.topology.controller.value
+        response.brokers = loop.broker.quorum.voters.map { voter in
+            var node = DescribeClusterResponse.DescribeClusterBroker()
+            (node.brokerId, node.host, node.port) = (voter.id?.value ?? -1, voter.host, Int32(voter.port))
+            node.rack = nil
+            return node
         }
-        reply.send(response)
+        response.controllerId = response.brokers.contains { $0.brokerId == leader } ? leader : -1
     }
 }

@@ -18,6 +18,12 @@ package struct BrokerConfig: Sendable {
     package var nodeID: BrokerID = 1
     package var rack: String?
     package var endpoints: [Endpoint] = []
+    /// `process.roles=controller`: the node holds no partitions, and has no `endpoints`.
+    package var isControllerOnly: Bool { !quorum.hasBrokerRole }
+    /// The names in `controller.listener.names` that this node listens on.
+    package var controllerListeners: [String] = []
+    /// The first directory is `metadata.log.dir`, and takes no partitions.
+    package var hasMetadataOnlyDirectory = false
     /// How many data loops the host runs.
     package var dataLoops = 1
     /// Bytes of one request, `socket.request.max.bytes`.

@@ -17,6 +17,8 @@ package final class BrokerConnection {
     package var transport: TransportSecurity = .plaintext
     /// The host closes a connection that is still unauthenticated when its listener's deadline has passed.
     package var awaitsAuthentication: Bool = false
+    /// A Kafka client of a controller listener, which serves only admin APIs.
+    package var isOnControllerListener: Bool = false
     package let output = OutputQueue()
     package var hostIndex = -1
     /// It is not closed however long nothing moves on it: a connection of the quorum's, or one whose session has a timeout

@@ -25,6 +25,8 @@ package struct QuorumSettings: Sendable, Equatable {
     /// `process.roles` names `controller`: it may vote. One that may not observes: it holds the log and serves znodes, and
     /// forwards what is to be written.
     package var mayVote = true
+    /// `process.roles` names `broker`.
+    package var hasBrokerRole = true
     /// Where the other replicas find this one, on its first listener of `controller.listener.names`; nil: nowhere, so that
     /// it cannot be a voter among others. The host fills in the port that it got.
     package var endpoint: BrokerConfig.Endpoint?

@@ -33,6 +33,13 @@ package final class QuorumShared: Sendable {
         set { logWasEmpty.store(newValue, ordering: .releasing) }
     }
 
+    private let voterList = Mutex<[QuorumSettings.Place]>([])
+    /// The voters and their controller listeners, according to this node's metadata log.
+    package var voters: [QuorumSettings.Place] {
+        get { voterList.withLock { $0 } }
+        set { voterList.withLock { $0 = newValue } }
+    }
+
     package func publish(hasQuorum: Bool, isCatchingUp: Bool) {
         quorumIsReachable.store(hasQuorum, ordering: .relaxed)
         logIsUnverified.store(isCatchingUp, ordering: .relaxed)

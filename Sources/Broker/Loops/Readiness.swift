@@ -50,7 +50,7 @@ package final class Readiness: Sendable {
 
     private func scan(_ image: ClusterImage, into state: inout State, now: Instant) {
         state.offset = image.lastOffset
-        guard let own = image.brokers[id], own.isActive else {
+        guard let own = image.node(id), own.isActive else {
             state.joined = nil
             return
         }

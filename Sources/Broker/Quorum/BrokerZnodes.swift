@@ -8,6 +8,11 @@ enum BrokerZnodes {
 
     static func path(_ id: BrokerID) -> String { "/brokers/ids/\(id)" }
 
+    /// Outside `/brokers`, so that tools do not take a controller-only node for a broker.
+    static func path(ofController id: BrokerID) -> String { "/cluster/controllers/\(id)" }
+
+    static func path(of node: NewBroker) -> String { node.isControllerOnly ? path(ofController: node.id) : path(node.id) }
+
     static func cluster(_ id: String) -> String { #"{"version":"1","id":\#(Escape.json(id))}"# }
 
     static func controller(_ id: BrokerID, term: LeaderEpoch, at time: Timestamp) -> String {
@@ -17,7 +22,7 @@ enum BrokerZnodes {
     /// Kafka's version 5, with the broker epoch, which Kafka takes from the znode's czxid.
     @_optimize(none)
     static func registration(_ broker: NewBroker, at time: Timestamp) -> String {
-        let endpoints = broker.endpoints.map { Escape.json("\($0.name)://\($0.host):\($0.port)") }
+        let endpoints = broker.endpoints.map { Escape.json("\($0.name)://\(hostAndPort($0.host, $0.port))") }
         let protocols = broker.endpoints.map { "\(Escape.json($0.name)):\"PLAINTEXT\"" }
         let first = broker.endpoints.first
         var text = #"{"listener_security_protocol_map":{\#(protocols.joined(separator: ","))},"#

@@ -7,6 +7,8 @@ package struct JoinAsk {
     let broker: NewBroker
     let password: SessionPassword
     let timeoutMs: Int32
+    /// Not encoded: the leader knows it from the connection. Nil for the leader's own request.
+    var metadataDirectory: UUID128?
 
     init(_ broker: NewBroker, password: SessionPassword, timeoutMs: Int32) {
         self.broker = broker

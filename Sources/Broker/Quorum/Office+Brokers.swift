@@ -14,6 +14,7 @@ extension Office {
         // A sole voter must also check its logs before it leads, once other brokers may hold replicas.
         if state.metadata.image.brokers.keys.contains(where: { $0 != new.id }), new.id == config.nodeID { new.startsFenced = true }
         do throws(MetadataError) {
+            try checkRoleChange(ask)
             try checkDuplicate(of: new)
             new.epoch = nil
             _ = try state.metadata.decide(.registerBroker(new), at: turn.now.timestamp)  // Before anything is proposed.
@@ -25,13 +26,13 @@ extension Office {
             }
             if let session = brokerSession(new.id) { replaceSession(session) }
             let session = createSession(ask)
-            makeParents(of: BrokerZnodes.path(new.id))
+            let path = BrokerZnodes.path(of: new)
+            makeParents(of: path)
             // A client may have made one of that name.
-            if let deletion = delete(BrokerZnodes.path(new.id)) { propose(deletion) }
+            if let deletion = delete(path) { propose(deletion) }
             new.epoch = nextZxid
             let decision = try state.metadata.decide(.registerBroker(new), at: turn.now.timestamp)
-            let znode = create(
-                BrokerZnodes.path(new.id), BrokerZnodes.registration(new, at: turn.now.timestamp), owner: session)
+            let znode = create(path, BrokerZnodes.registration(new, at: turn.now.timestamp), owner: session)
             propose(facts: decision.records, with: znode)
             holdUntilApplied(asker, .joined(session: session.id, .success(decision.reply)))
         } catch {
@@ -39,11 +40,24 @@ extension Office {
         }
     }
 
+    /// A broker that was given a controller's node.id by mistake must not displace it while it restarts.
+    @_optimize(none)
+    private func checkRoleChange(_ ask: JoinAsk) throws(MetadataError) {
+        let id = ask.broker.id
+        guard !ask.broker.isControllerOnly, let controller = state.metadata.image.controllers[id],
+            !controller.directories.contains(ask.metadataDirectory ?? replica.me.directory)
+        else { return }
+        throw MetadataError(
+            .invalidRegistration,
+            "node.id \(id) belongs to a controller-only node with other storage. Give this broker another node.id. "
+                + "If that controller is permanently gone, run 'needletail cluster unregister \(id)' first.")
+    }
+
     /// The same directories can serve one process at a time, so a broker that has them is the one before, come back. One with others
     /// waits until the session of the one before has expired.
     @_optimize(none)
     private func checkDuplicate(of new: NewBroker) throws(MetadataError) {
-        guard let old = state.metadata.image.brokers[new.id], !old.isFenced, old.incarnation != new.incarnation
+        guard let old = state.metadata.image.node(new.id), !old.isFenced, old.incarnation != new.incarnation
         else { return }
         guard brokerSession(new.id) != nil, Set(old.directories).isDisjoint(with: new.directories) else {
             return
@@ -116,7 +130,7 @@ extension Office {
 
     /// The broker whose session that is, as long as its znode stands.
     func registration(session id: Int64) -> BrokerRegistration? {
-        state.metadata.image.brokersByID.first { !$0.isFenced && brokerSession($0.id) == id }
+        state.metadata.image.nodesByID.first { !$0.isFenced && brokerSession($0.id) == id }
     }
 
     /// What becomes true when a broker's session ends.
@@ -127,7 +141,8 @@ extension Office {
 
     /// The session that holds the broker's znode.
     func brokerSession(_ id: BrokerID) -> Int64? {
-        state.coordination.ephemeralOwner(of: BrokerZnodes.path(id))
+        let isController = state.metadata.image.controllers[id] != nil
+        return state.coordination.ephemeralOwner(of: isController ? BrokerZnodes.path(ofController: id) : BrokerZnodes.path(id))
     }
 
     // MARK: - The cluster's own znodes

@@ -68,7 +68,7 @@ extension Office {
         guard let id = unregistering.take() else { return answer(asker, .quorum(reply)) }
         if case .refused(let code, let message) = reply {
             answer(asker, .metadata(.failure(MetadataError(code, "Cannot remove broker \(id) from the voters. \(message)"))))
-        } else if state.metadata.image.broker(id) == nil {
+        } else if state.metadata.image.node(id) == nil {
             answer(asker, .metadata(.success(.done)))
         } else {
             enqueue(.unregisterBroker(id), for: asker)

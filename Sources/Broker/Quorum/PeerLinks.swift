@@ -204,6 +204,12 @@ final class PeerLinks {
             return nil
         }
         guard bytes.count - consumed - 4 >= length else { return nil }
+        // No frame has kind 0. The host passes such a connection to a data loop, if those are running.
+        if link.key == nil, link.dialed == nil, bytes[consumed + 4] == 0 {
+            let reason = "the peer is a Kafka client, and this node serves none while it starts, stops or waits for a quorum"
+            refuse(link, reason, isLogged: refusedHellos.occurred(at: turn.now.instant) != nil)
+            return nil
+        }
         defer { consumed += 4 + length }
         link.heardAt = turn.now.instant
         do {

@@ -38,7 +38,7 @@ extension QuorumMember {
             if let voter = voters.voter(line.id) {
                 if (voter.host, voter.port) == (line.host, line.port) { continue }
                 changes.append(.updateVoter(Voter(key: voter.key, host: line.host, port: line.port)))
-            } else if let directory = state.metadata.committed.brokers[line.id]?.directories.first {
+            } else if let directory = state.metadata.committed.node(line.id)?.directories.first {
                 let key = ReplicaKey(id: line.id, directory: directory)
                 changes.append(.addVoter(Voter(key: key, host: line.host, port: line.port)))
             } else {
@@ -53,7 +53,7 @@ extension QuorumMember {
         let others = replica.raft.replicas.filter { $0.key != replica.me }
         return QuorumFigures(
             isLeader: replica.raft.role == .leader, isVoter: replica.voters.contains(replica.me),
-            voters: replica.voters.voters.map { "server.\($0.key.id)=\($0.host):\($0.port):participant" },
+            voters: replica.voters.voters.map { "server.\($0.key.id)=\(hostAndPort($0.host, $0.port)):participant" },
             followers: others.filter(\.isVoter).count, observers: others.filter { !$0.isVoter }.count,
             directory: replica.log.disk.name, logBytes: replica.log.sizeBytes, snapshotBytes: replica.snapshots.newestBytes)
     }

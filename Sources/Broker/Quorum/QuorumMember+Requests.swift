@@ -76,6 +76,9 @@ extension QuorumMember {
     private func wishSnapshot(_ id: UInt64) {
         if let why = replica.failure { return tell(.adminEnded(id: id, .failure(AdminRefusal(why)))) }
         if replica.snapshots.inMaking != nil { return requests.nextSnapshotWishes.append(id) }
+        if state.applied > 0, state.applied == replica.snapshots.newest.end, !replica.snapshots.isReplacementDue {
+            return tell(.adminEnded(id: id, .success("The snapshot at offset \(state.applied) is already current.")))
+        }
         if let problem = replica.takeSnapshot(of: state) {
             return tell(.adminEnded(id: id, .failure(AdminRefusal(problem))))
         }

@@ -57,6 +57,11 @@ package final class QuorumMember {
         membership = Membership(
             config, state, replica, office, questions, broker.quorum, turn: turn)
         links.aim(at: replica.voters, leader: nil)
+        shareVoters()
+    }
+
+    private func shareVoters() {
+        shared.voters = replica.voters.voters.map { QuorumSettings.Place(id: $0.key.id, host: $0.host, port: $0.port) }
     }
 
     // MARK: - What the loop calls
@@ -196,6 +201,9 @@ package final class QuorumMember {
         case .raft(let message, let payload):
             guard let key = link.key else { return }
             if let flaw = replica.received(message, payload, from: key) { links.refuse(link, flaw) }
+        case .ask(let id, .join(var ask)):
+            ask.metadataDirectory = link.key?.directory
+            questions.ask(.join(ask), for: .peer(connection: link.connection.id, id: id))
         case .ask(let id, let question): questions.ask(question, for: .peer(connection: link.connection.id, id: id))
         case .answer(let id, let answer): questions.answered(id, answer)
         }
@@ -281,7 +289,9 @@ package final class QuorumMember {
         case .readReady(let id, let index): office.proved(id, index)
         case .readRefused(let id): office.refused(id)
         case .votersWanted(let voters): office.proposeVoters(voters)
-        case .votersChanged: links.aim(at: replica.voters, leader: replica.leader)
+        case .votersChanged:
+            links.aim(at: replica.voters, leader: replica.leader)
+            shareVoters()
         case .voterChangeEnded(let outcome): office.voterChangeEnded(outcome)
         case .transferEnded(let isDone):
             office.transferEnded(isDone)

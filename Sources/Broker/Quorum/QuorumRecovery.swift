@@ -72,7 +72,7 @@ package struct QuorumRecovery {
         }
         let lost = stored.voters.voters.filter { $0.key.id != config.nodeID }
         let lostIDs = lost.map(\.key.id).filter { !survivors.contains($0) }
-        if let unknown = survivors.first(where: { image.broker($0) == nil }) {
+        if let unknown = survivors.first(where: { image.node($0) == nil }) {
             throw StartError("Broker \(unknown) is not registered in this cluster. Check --survivor.")
         }
         self.disk = disk
@@ -91,7 +91,7 @@ package struct QuorumRecovery {
             metadataEnd: stored.state.applied, lastChange: stored.lastChange,
             upgradesMetadataVersion: image.metadataVersion < .verifiedStorage, inSync: loss.inSync,
             outOfSync: loss.outOfSync, unavailable: loss.unavailable,
-            otherBrokers: image.brokersByID.map(\.id).filter { $0 != config.nodeID && !lostIDs.contains($0) })
+            otherBrokers: image.nodesByID.map(\.id).filter { $0 != config.nodeID && !lostIDs.contains($0) })
     }
 
     /// Takes effect when the snapshot gets its name. After a failure it can be run again.

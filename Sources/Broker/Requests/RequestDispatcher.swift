@@ -72,7 +72,9 @@ package final class RequestDispatcher {
         let apiKey = try readInt16(frame.bytes, &at, "apiKey")
         let version = try readInt16(frame.bytes, &at, "apiVersion")
         let correlationID = try readInt32(frame.bytes, &at, "correlationId")
-        guard let endpoint = endpoint(of: apiKey) else {
+        guard let endpoint = endpoint(of: apiKey),
+            !connection.isOnControllerListener || ControllerListener.serves(apiKey)
+        else {
             return connections.reject(
                 connection, "Closed a connection that requested an unsupported API.",
                 [("api.key", "\(apiKey)")])

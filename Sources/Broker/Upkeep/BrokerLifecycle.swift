@@ -20,6 +20,12 @@ struct BrokerLifecycle {
             logFindings(of: directory, isClusterNew: opened[0].directory?.isNew != false)
         }
         let config = loop.broker.config
+        // The controller would take this registration for that of a controller-only node.
+        if config.endpoints.isEmpty, !config.isControllerOnly {
+            return loop.turn.emit(
+                .failed(
+                    StartError("Broker \(loop.nodeID) advertises no listener. Check advertised.listeners.")))
+        }
         var random = SeededGenerator(seed: seed)
         let registration = NewBroker(
             id: loop.nodeID, clusterID: loop.broker.clusterID, incarnation: UUID128(using: &random),
@@ -29,7 +35,8 @@ struct BrokerLifecycle {
                     securityProtocol: config.security[$0.listener].registeredProtocol)
             },
             rack: config.rack,
-            directories: opened.filter { $0.directory != nil }.map(\.disk.directoryID).sorted(),
+            directories: opened.filter { $0.directory != nil && !$0.isMetadataOnly }.map(\.disk.directoryID)
+                .sorted(),
             features: FeatureRange.served, startsFenced: !config.quorum.isAlone,
             stoppedCleanly: opened.allSatisfy(\.wasClean))
         loop.post(.quorum(.request(.join(registration))))
@@ -71,6 +78,15 @@ struct BrokerLifecycle {
     }
 
     func registrationRejected(_ error: MetadataError) {
+        if loop.phase == .registering, loop.broker.config.isControllerOnly,
+            loop.image.metadataVersion < .rolesAndMirrors
+        {
+            let message =
+                "A controller-only node needs metadata.version \(MetadataVersion.rolesAndMirrors.rawValue), but the cluster has "
+                + "\(loop.image.metadataVersion.rawValue). Upgrade all nodes with their present process.roles, "
+                + "and run 'needletail cluster upgrade --finalize'."
+            return loop.turn.emit(.failed(StartError(message)))
+        }
         if loop.phase == .registering {
             return loop.turn.emit(.failed(StartError("The broker cannot be registered: \(error)")))
         }
@@ -82,6 +98,12 @@ struct BrokerLifecycle {
     /// A fenced broker leads nothing and is not in the Metadata response, so clients wait until it is unfenced.
     func serveIfUnfenced() {
         guard loop.phase == .fenced, loop.image.brokers[loop.nodeID]?.isFenced == false else { return }
+        serve()
+    }
+
+    /// For a controller-only node, which is never unfenced, once its storage epoch is recorded.
+    func serve() {
+        guard loop.phase == .fenced else { return }
         loop.phase = .serving
         loop.turn.emit(.up)
     }

@@ -19,6 +19,9 @@ package final class StartGate: Sendable {
         monitor.wakeAll()
     }
 
+    /// The node has come up, and has neither failed nor been told to stop.
+    var isServing: Bool { start.withLock { $0 != nil } && end.withLock { $0 == nil } }
+
     /// Blocks until it is known.
     package func wait() -> Outcome { start.wait { $0 } }
 

@@ -22,6 +22,7 @@ final class FormatStorage {
     private var directories: [Directory] = []
 
     init(_ member: StorageFormat.Member) throws(SettingsProblems) {
+        let member = StorageFormat.Member(file: member.file, settings: try member.settings.resolvingMetadataDirectory())
         self.member = member
         let disks = member.settings.logDirs.map(ReadOnlyDisk.init)
         if let refusal = disks.compactMap(DirectoryOwnership.kafkaRefusal).first {
@@ -64,6 +65,8 @@ final class FormatStorage {
     private var nodeID: BrokerID { BrokerID(member.settings.nodeID) }
     private var firstPath: String { directories.first?.path ?? "" }
     var clusterID: String? { directories.first?.identity?.clusterID }
+
+    func hasLaterDirectory(_ id: UUID128) -> Bool { directories.dropFirst().contains { $0.identity?.directoryID == id } }
 
     /// What is said of the cluster's id here, and where.
     var clusterIDs: [(id: String, place: String)] {

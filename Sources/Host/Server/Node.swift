@@ -16,6 +16,7 @@ package final class Node: Sendable {
     package let broker: Broker
     /// As opened: with the ports that were asked for as 0.
     package let listeners: [Listener]
+    package let controllerListeners: [Listener]
     package let zookeeperListeners: [Listener]
     package let httpListener: Listener?
     private let http: HTTPServer?
@@ -33,6 +34,7 @@ package final class Node: Sendable {
     /// - Throws: what is wrong, and what to do about it.
     package init(_ settings: BrokerSettings, logger: Logger, mayMove: Bool = false) throws(SettingsProblems) {
         let started = SystemClock.instant()
+        let settings = try settings.resolvingMetadataDirectory()
         let budget = DescriptorBudget(connectionsMax: settings.connectionsMax, disks: settings.logDirs.count)
         let tls = try TLSMaterial.loadAll(settings, logger: logger)
         for warning in settings.warnings { logger.log(warning) }
@@ -48,6 +50,7 @@ package final class Node: Sendable {
 
         var config = settings.broker
         config.endpoints = Self.endpoints(settings.advertised, open.clients)
+        config.controllerListeners = open.controllers.map(\.name)
         let controller = config.quorum.endpoint.map { Listener(name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port)) }
         config.quorum.endpoint = Self.endpoints([controller].compactMap { $0 }, open.controllers).first
         let syncNumbers = SyncNumbers()
@@ -71,11 +74,14 @@ package final class Node: Sendable {
         httpListener = open.http
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
-        let access = HTTPAccess(broker, clientListeners: settings.listeners.map(\.name), logger: logger)
+        // The admin clients of a controller-only node are those of its controller listeners.
+        let clientListeners = config.isControllerOnly ? settings.controllerListeners : settings.listeners
+        let access = HTTPAccess(broker, clientListeners: clientListeners.map(\.name), logger: logger)
         http = open.ofHTTP.map { HTTPServer($0, tls: https, respond: Console.routes(broker, reactor, limits, state, access: access)) }
         self.settings = settings
         self.broker = broker
         listeners = open.clients
+        controllerListeners = open.controllers
         zookeeperListeners = open.zookeepers
         self.reactor = reactor
         self.disks = all
@@ -97,6 +103,7 @@ package final class Node: Sendable {
         case .up: break
         }
         watcher.checkNow()
+        StoredConfigs.logOverrides(of: settings, in: broker, to: logger)
         if !reactor.startDataLoops(of: broker) { return false }
         _ = state.enter(.ready)
         let milliseconds = (SystemClock.instant() - state.started) / 1_000_000
@@ -108,6 +115,7 @@ package final class Node: Sendable {
                 "log.dirs": "\(settings.logDirs.joined(separator: ","))",
                 "data.loops": "\(settings.reactor.dataLoops)",
                 "connections.max": "\(budget.connections)", "open.files.max": "\(budget.filesPerDisk)",
+                "cpus": "\(HostResources.current.cpus)", "memory.bytes": "\(HostResources.current.memoryBytes)",
                 "start.ms": "\(milliseconds)",
             ])
         return true
@@ -126,6 +134,7 @@ package final class Node: Sendable {
                 ? " kafka=\(listener.shownAddress)"
                 : " kafka.\(listener.name.lowercased())=\(listener.shownAddress)"
         }
+        if listeners.isEmpty, let listener = controllerListeners.first { line += " controller=\(listener.shownAddress)" }
         if let httpListener { line += " http=\(httpListener.address)" }
         if !zookeeperListeners.isEmpty {
             line += " zookeeper=\(zookeeperListeners.map(\.shownAddress).joined(separator: ","))"
@@ -198,6 +207,7 @@ package final class Node: Sendable {
 
     /// Before any directory is created or gets a lock file.
     static func checkDirectories(_ settings: BrokerSettings) throws(SettingsProblems) {
+        let settings = try settings.resolvingMetadataDirectory()
         do throws(StartError) {
             try DirectoryCheck.run(
                 config: settings.broker, disks: settings.logDirs.map(ReadOnlyDisk.init), journals: settings.journalDirs.map(ReadOnlyDisk.init))

@@ -1,4 +1,3 @@
-import CLinux
 import Glibc
 import Host
 package import Loops
@@ -16,19 +15,19 @@ package struct OfflineRecovery {
     /// Old voters that accept connections. They are too few to form a quorum without this broker.
     package let reachableVoters: [QuorumVoter]
 
-    private static let connectMs: Int32 = 2000
-
     /// Reads the metadata log and probes the old voters. Changes no data.
     package init(_ settings: BrokerSettings, survivors: [Int32] = []) throws(StartError) {
+        var settings = settings
+        do throws(SettingsProblems) {
+            settings = try settings.resolvingMetadataDirectory()
+            try Node.checkDirectories(settings)
+        } catch {
+            throw StartError(error.description)
+        }
         var config = settings.broker
         if let endpoint = config.quorum.endpoint, endpoint.host.isEmpty {
             config.quorum.endpoint = .init(
                 listener: endpoint.listener, host: Node.hostName(), port: endpoint.port)
-        }
-        do throws(SettingsProblems) {
-            try Node.checkDirectories(settings)
-        } catch {
-            throw StartError(error.description)
         }
         disk = try Self.lock(settings.logDirs[0])
         recovery = try QuorumRecovery(
@@ -68,26 +67,19 @@ package struct OfflineRecovery {
     private static func requireLostMajority(_ plan: QuorumRecovery.Plan) throws(StartError) -> [QuorumVoter] {
         let found = Mutex<[QuorumVoter]>([])
         let probes = plan.lostVoters.map { voter in
-            HostThread("voter-probe") { if acceptsConnections(voter) { found.withLock { $0.append(voter) } } }
+            HostThread("voter-probe") {
+                if EndpointProbe(host: voter.host, port: voter.port) == .accepted {
+                    found.withLock { $0.append(voter) }
+                }
+            }
         }
         for probe in probes { probe.join() }
         let reachable = found.withLock { $0 }.sorted { $0.id < $1.id }
         guard reachable.count > plan.voterCount / 2 else { return reachable }
-        let names = reachable.map { "\($0.id)@\($0.host):\($0.port)" }.joined(separator: ", ")
+        let names = reachable.map { "\($0.id)@\(hostAndPort($0.host, $0.port))" }.joined(separator: ", ")
         throw StartError(
             "\(reachable.count) of the \(plan.voterCount) voters still accept connections (\(names)), "
                 + "so recovery could split the cluster in two. Start this broker normally. "
                 + "If those voters have lost their data, stop them and run this command again.")
-    }
-
-    private static func acceptsConnections(_ voter: QuorumVoter) -> Bool {
-        guard case .success(let addresses) = ResolverPool.ask(voter.host) else { return false }
-        return addresses.contains { address in
-            let descriptor = nt_dial(address, voter.port)
-            guard descriptor >= 0 else { return false }
-            defer { close(descriptor) }
-            var poller = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-            return poll(&poller, 1, connectMs) > 0 && nt_dial_result(descriptor) == 0
-        }
     }
 }

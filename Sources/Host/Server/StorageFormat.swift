@@ -59,8 +59,8 @@ package struct StorageFormat {
     private func format(
         _ members: [Member], using generator: inout some RandomNumberGenerator
     ) throws(SettingsProblems) -> [String] {
-        try refuse(FormatCheck.problems(members, voters))
         let storages = try members.map { member throws(SettingsProblems) in try FormatStorage(member) }
+        try refuse(FormatCheck.problems(storages.map(\.member), voters))
         let kept = storages.filter(\.isFormatted)
         let fresh = storages.filter { !$0.isFormatted }
         try refuse(problems(kept: kept, fresh: fresh))
@@ -74,6 +74,7 @@ package struct StorageFormat {
         try refuse(storages.flatMap(\.ownerProblems))
         let mayRejoin = voters != .members && voters != .standalone
         try refuse(fresh.flatMap { $0.problems(own($0, clusterID), mayRejoin: mayRejoin && !$0.member.settings.broker.quorum.isAlone) })
+        let warnings = try checkUsers(fresh.map(\.member))
         for storage in storages { try storage.lock() }
         let set: [QuorumVoter] =
             switch voters {
@@ -87,7 +88,19 @@ package struct StorageFormat {
             try storage.writeUsers(BootstrapUsers(users: scramUsers, isInitialVoter: !known.isEmpty))
             try storage.writeVoters(known)
         }
-        return leftAlone + fresh.flatMap(\.formattedLines) + userLines(isNewCluster: !set.isEmpty) + [Self.line(of: set, clusterID)]
+        return leftAlone + fresh.flatMap(\.formattedLines) + (set.isEmpty ? [] : warnings) + userLines(isNewCluster: !set.isEmpty) + [Self.line(of: set, clusterID)]
+    }
+
+    /// Where the voters are formatted one by one, another may have the users, or the cluster may exist already.
+    /// - Returns: the warning for that case.
+    private func checkUsers(_ members: [Member]) throws(SettingsProblems) -> [String] {
+        let reasons = members.filter(\.settings.broker.quorum.mayVote).map { (file: $0.file, text: ScramRequirement.reason($0.settings)) }
+        guard scramUsers.isEmpty, reasons.allSatisfy({ $0.text != nil }), let (file, reason) = reasons.first, let reason else { return [] }
+        let problem = SettingsProblem(
+            place: file,
+            message: "\(reason), so a new cluster needs users. Add them with --add-scram 'SCRAM-SHA-512=[name=NAME,password=PASSWORD]'")
+        if voters == .members || voters == .standalone { try refuse([problem]) }
+        return ["Warning: \(problem)."]
     }
 
     private func userLines(isNewCluster: Bool) -> [String] {
@@ -122,10 +135,13 @@ package struct StorageFormat {
     /// The voters whose directory ids are fixed before any directory is formatted.
     private func listedVoters(_ storage: FormatStorage, _ clusterID: String) -> [QuorumVoter] {
         let settings = storage.member.settings
-        return switch voters {
-        case .given(let given): given
-        case .configured: StaticVoters(settings).voters(for: settings.nodeID, clusterID: clusterID)
-        case .members, .standalone, .none: []
+        switch voters {
+        case .given(let given): return given
+        case .configured:
+            let listed = StaticVoters(settings).voters(for: settings.nodeID, clusterID: clusterID)
+            // The metadata log moves to another directory, which needs an id of its own.
+            return listed.contains { storage.hasLaterDirectory($0.directory) } ? [] : listed
+        case .members, .standalone, .none: return []
         }
     }
 

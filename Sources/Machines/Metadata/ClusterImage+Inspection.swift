@@ -11,6 +11,7 @@ extension ClusterImage {
         hasher.combine(collidingNames)
         hasher.combine(partitions)
         hasher.combine(brokers)
+        hasher.combine(controllers)
         hasher.combine(configs)
         hasher.combine(features)
         hasher.combine(nextProducerID)

@@ -17,6 +17,7 @@ extension ClusterImage {
                 .brokerDirectoriesStrained(
                     broker.id, epoch: broker.epoch, full: broker.fullDirectories, strained: broker.strainedDirectories))
         }
+        records += controllers.values.sorted { $0.id < $1.id }.map { .controllerRegistered($0) }
         records.append(.brokerEpochsIssued(next: nextBrokerEpoch))
         for topic in topicsByName {
             records.append(.topicCreated(topic.id, name: topic.name, at: topic.created))

@@ -30,6 +30,8 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var collidingNames = TreeDictionary<ExactText, TopicID>()
     package private(set) var partitions = PartitionTable()
     package private(set) var brokers = TreeDictionary<BrokerID, BrokerRegistration>()
+    /// Nodes without the broker role. Empty below `MetadataVersion.rolesAndMirrors`.
+    package private(set) var controllers = TreeDictionary<BrokerID, BrokerRegistration>()
     package private(set) var configs = TreeDictionary<ConfigResource, TreeDictionary<String, String>>()
     private var configSpellings = ConfigSpellings()
     package private(set) var features: [String: Int16] = [:]
@@ -56,7 +58,7 @@ package struct ClusterImage: Sendable, Equatable {
             a.configs == b.configs, a.configSpellings == b.configSpellings, a.features == b.features,
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
             a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
-            a.credentials == b.credentials, a.lastOffset == b.lastOffset
+            a.credentials == b.credentials, a.controllers == b.controllers, a.lastOffset == b.lastOffset
         else { return false }
         return true
     }
@@ -137,6 +139,10 @@ package struct ClusterImage: Sendable, Equatable {
         case .brokerUnregistered(let id, let epoch):
             change(id, epoch) { _ in }
             brokers[id] = nil
+        case .controllerRegistered(let registration):
+            controllers[registration.id] = registration
+            nextBrokerEpoch = max(nextBrokerEpoch, registration.epoch + 1)
+        case .controllerUnregistered(let id): controllers[id] = nil
         case .brokerEpochsIssued(let next): nextBrokerEpoch = max(nextBrokerEpoch, next)
         case .topicCreated(let id, let name, let created): addTopic(id, name, created)
         case .topicDeleted(let id): removeTopic(id)

@@ -6,20 +6,20 @@ extension ConfigCatalogue {
         add(
             "process.roles", .list, "broker,controller", .listOf(["broker", "controller"]), .high,
             does: """
-                broker,controller may be a quorum voter; 'broker' alone is an observer. Controller-only nodes \
-                are not supported.
+                A broker holds partitions and serves clients. A controller may vote in the metadata quorum. \
+                A node can be both.
                 """)
         add(
             "controller.listener.names", .list, "", .any, .high,
             does: """
-                Listeners that carry metadata quorum traffic instead of client requests. The first is \
-                advertised to the quorum.
+                Listeners for the metadata quorum, and for admin clients with --bootstrap-controller. The \
+                first is advertised to the quorum.
                 """)
         add(
             "controller.quorum.voters", .list, "", .any, .high,
             does: """
-                Voter addresses as id@host:port, used to find the quorum. Editing the list does not change \
-                which brokers vote.
+                Voter addresses as id@host:port, used to find the quorum, and by 'format' as the initial \
+                voters. Editing the list later does not change which nodes vote.
                 """)
         add(
             "controller.quorum.bootstrap.servers", .list, "", .any, .high,
@@ -97,8 +97,11 @@ extension ConfigCatalogue {
             "metadata.log.max.snapshot.interval.ms", .long, "3600000", .atLeast(0), .high,
             does: "Take a snapshot after this long if anything has changed. 0 disables time-based snapshots.")
         add(
-            "metadata.log.dir", .string, nil, .any, .high, .later,
-            does: "Directory of the metadata log. Needletail uses the first of log.dirs.")
+            "metadata.log.dir", .string, nil, .any, .high,
+            does: """
+                Directory of the metadata log; by default the first of log.dirs. It holds partitions only if \
+                log.dirs lists it too. A metadata log that is already in the first of log.dirs stays there.
+                """)
         add(
             "metadata.log.segment.bytes", .int, "1073741824", .atLeast(8_388_608), .high, .later,
             does: "Maximum size of a metadata log segment.")

@@ -20,11 +20,9 @@ extension Controller {
         if new.id.value < 0 {
             throw MetadataError(.invalidRegistration, "Broker id \(new.id) is negative. Set node.id to 0 or higher.")
         }
-        if new.endpoints.isEmpty {
-            throw MetadataError(.invalidRegistration, "Broker \(new.id) advertises no listener. Check advertised.listeners.")
-        }
         try checkDirectories(of: new)
         try checkFeatures(of: new)
+        if new.isControllerOnly { return try registerController(new) }
         let old = image.brokers[new.id]
         let isSameProcess = old?.incarnation == new.incarnation
         let isRetry = isSameProcess && (new.epoch == nil || new.epoch == old?.epoch)
@@ -36,6 +34,7 @@ extension Controller {
             isFenced: isRetry ? old?.isFenced ?? true : new.startsFenced,
             isShuttingDown: isSameProcess && old?.isShuttingDown == true)
         var draft = Draft(image)
+        if image.controllers[new.id] != nil { draft.add(.controllerUnregistered(new.id)) }
         var known = registration
         if isSameProcess, let old { (known.fullDirectories, known.strainedDirectories) = (old.fullDirectories, old.strainedDirectories) }
         if known != old {
@@ -57,6 +56,9 @@ extension Controller {
     }
 
     func fenceBroker(_ id: BrokerID, _ epoch: Int64) throws(MetadataError) -> MetadataDecision {
+        if let controller = image.controllers[id], controller.epoch == epoch {
+            return MetadataDecision(records: controller.isFenced ? [] : [.fencing(controller: controller)], reply: .done)
+        }
         let old = try registered(id, epoch)
         var draft = Draft(image)
         fence(old, in: &draft)
@@ -88,6 +90,7 @@ extension Controller {
     }
 
     func unregisterBroker(_ id: BrokerID) throws(MetadataError) -> MetadataDecision {
+        if image.controllers[id] != nil { return MetadataDecision(records: [.controllerUnregistered(id)], reply: .done) }
         guard let old = image.brokers[id] else {
             throw MetadataError(.brokerIdNotRegistered, "Broker ID \(id) is not currently registered")
         }
@@ -156,7 +159,7 @@ extension Controller {
     }
 
     /// - Throws: when the epoch given is not above all that were there; requests of an older life would pass for new.
-    private func nextEpoch(of new: NewBroker) throws(MetadataError) -> Int64 {
+    func nextEpoch(of new: NewBroker) throws(MetadataError) -> Int64 {
         guard let epoch = new.epoch else { return image.nextBrokerEpoch }
         if epoch < image.nextBrokerEpoch {
             throw MetadataError(
@@ -190,7 +193,7 @@ extension Controller {
         if let directory = new.directories.first(where: reserved.contains) {
             throw MetadataError(.invalidRegistration, "Log directory id \(directory) is reserved.")
         }
-        for other in image.brokersByID where other.id != new.id {
+        for other in image.nodesByID where other.id != new.id {
             if let directory = new.directories.first(where: other.directories.contains) {
                 throw MetadataError(
                     .invalidRegistration,

@@ -75,13 +75,14 @@ extension Controller {
         let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
         if current == level { return MetadataDecision(reply: .done) }
         if isMetadata, level < current { throw refuse("A finalized metadata.version cannot be downgraded.") }
-        for broker in image.brokersByID where level > 0 {
+        for broker in image.nodesByID where level > 0 {
+            let role = image.controllers[broker.id] == nil ? "Broker" : "Controller"
             guard let range = broker.features.first(where: { $0.name == name }) else {
                 let remedy = isMetadata ? " Upgrade it, or unregister it if it is permanently gone." : ""
-                throw refuse("Broker \(broker.id) does not support this feature.\(remedy)")
+                throw refuse("\(role) \(broker.id) does not support this feature.\(remedy)")
             }
             if level < range.min || level > range.max {
-                throw refuse("Broker \(broker.id) only supports versions \(range.min)-\(range.max)")
+                throw refuse("\(role) \(broker.id) only supports versions \(range.min)-\(range.max)")
             }
         }
         if isMetadata, level > MetadataVersion.latest.rawValue {

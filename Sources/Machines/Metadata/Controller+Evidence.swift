@@ -52,11 +52,11 @@ extension Controller {
     func recordStorageEpoch(
         _ id: BrokerID, _ epoch: Int64, _ directories: [UUID128]
     ) throws(MetadataError) -> MetadataDecision {
-        let broker = try registered(id, epoch)
+        if image.controllers[id]?.epoch != epoch { _ = try registered(id, epoch) }
         try image.require(.verifiedStorage)
-        let changed = directories.filter {
-            broker.directories.contains($0) && image.storageEpochs[$0] != epoch
-        }
+        // A separate `metadata.log.dir` is not part of the registration, because it holds no replicas.
+        let others = image.nodesByID.filter { $0.id != id }.flatMap(\.directories)
+        let changed = directories.filter { !others.contains($0) && image.storageEpochs[$0] != epoch }
         return MetadataDecision(
             records: changed.map { .storageEpochSet(directory: $0, epoch: epoch) }, reply: .done)
     }

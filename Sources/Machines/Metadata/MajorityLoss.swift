@@ -22,6 +22,11 @@ package struct MajorityLoss {
             image.apply(
                 lost.contains(id) ? .brokerUnregistered(id, epoch: epoch) : .brokerFenced(id, epoch: epoch))
         }
+        for controller in old.controllers.values {
+            image.apply(
+                lost.contains(controller.id)
+                    ? .controllerUnregistered(controller.id) : .fencing(controller: controller))
+        }
         image.apply(
             .producerIDsAllocated(to: .none, epoch: -1, next: old.nextProducerID + Self.producerIDMargin))
         for topic in old.topicsByName {

@@ -17,7 +17,8 @@ extension MetadataRecord {
         case .featureSet(let name, let level):
             out.put(name)
             out.put(level)
-        case .brokerRegistered(let broker): broker.encode(to: &out)
+        case .brokerRegistered(let broker), .controllerRegistered(let broker): broker.encode(to: &out)
+        case .controllerUnregistered(let id): out.put(id)
         case .brokerFenced(let id, let epoch), .brokerUnfenced(let id, let epoch),
             .brokerShutdownStarted(let id, let epoch), .brokerUnregistered(let id, let epoch):
             out.put(id)
@@ -111,6 +112,8 @@ extension MetadataRecord {
         case scramBootstrapEnded = 25
         case delegationTokenSet = 26
         case delegationTokenDeleted = 27
+        case controllerRegistered = 28
+        case controllerUnregistered = 29
     }
 
     private var type: RecordType {
@@ -142,6 +145,8 @@ extension MetadataRecord {
         case .scramBootstrapEnded: .scramBootstrapEnded
         case .delegationTokenSet: .delegationTokenSet
         case .delegationTokenDeleted: .delegationTokenDeleted
+        case .controllerRegistered: .controllerRegistered
+        case .controllerUnregistered: .controllerUnregistered
         }
     }
 
@@ -193,6 +198,8 @@ extension MetadataRecord {
         case .scramBootstrapEnded: .scramBootstrapEnded
         case .delegationTokenSet: .delegationTokenSet(try DelegationToken(from: &input))
         case .delegationTokenDeleted: .delegationTokenDeleted(id: try input.string())
+        case .controllerRegistered: .controllerRegistered(try BrokerRegistration(from: &input))
+        case .controllerUnregistered: .controllerUnregistered(try input.broker())
         }
     }
 }

@@ -21,7 +21,8 @@ extension MetadataRecord {
             .brokerUnregistered,
             .brokerEpochsIssued, .topicCreated, .topicDeleted, .partitionCreated, .partitionChanged,
             .configRemoved, .producerIDsAllocated, .historyStarted, .storageEpochSet, .scramCredentialDeleted,
-            .scramBootstrapEnded, .delegationTokenSet, .delegationTokenDeleted:
+            .scramBootstrapEnded, .delegationTokenSet, .delegationTokenDeleted, .controllerRegistered,
+            .controllerUnregistered:
             return "\(self)"
         }
     }

@@ -48,4 +48,10 @@ package enum MetadataRecord: Hashable, Sendable {
     /// Creates or replaces the token.
     case delegationTokenSet(DelegationToken)
     case delegationTokenDeleted(id: String)
+
+    // From `MetadataVersion.rolesAndMirrors` on.
+
+    /// Creates or replaces the registration of a controller-only node.
+    case controllerRegistered(BrokerRegistration)
+    case controllerUnregistered(BrokerID)
 }

@@ -12,8 +12,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case coordinatedCompaction = 3
     /// ACLs, client quotas, SCRAM credentials and delegation tokens.
     case security = 4
+    /// Controller-only nodes, and read-only mirror topics.
+    case rolesAndMirrors = 5
 
-    package static let latest: MetadataVersion = .security
+    package static let latest: MetadataVersion = .rolesAndMirrors
     package static let feature: String = "metadata.version"
 
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }

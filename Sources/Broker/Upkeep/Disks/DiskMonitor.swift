@@ -64,13 +64,17 @@ final class DiskMonitor {
                     for: partition)
                 leaderChanges.followedLeaderChanged(of: partition)
             }
-            if directories.allSatisfy(\.isOffline) {
+            if directories.allSatisfy({ $0.isOffline || $0.isMetadataOnly }) {
                 loop.log(
                     .critical,
                     "All log directories are offline; the broker serves no partitions until it is restarted.")
             }
             // The first directory holds the metadata log.
             if index == 0 { return loop.post(.quorum(.request(.diskFailed("\(error)")))) }
+            // Otherwise the controller would keep assigning replicas that this broker cannot store.
+            if directories.allSatisfy({ $0.isOffline || $0.isMetadataOnly }) {
+                return loop.turn.emit(.failed(StartError("Every directory of log.dirs has failed: \(error)")))
+            }
             controller.submitWithRetry(
                 .failDirectories(loop.nodeID, epoch: loop.brokerEpoch, directories: [disk.directoryID]))
         }

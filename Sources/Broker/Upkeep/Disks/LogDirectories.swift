@@ -10,9 +10,12 @@ package struct OpenedDirectory: Sendable {
     /// Nil when it could not be opened.
     package let directory: LogDirectory?
     package let failure: String?
+    /// A separate `metadata.log.dir`, which takes no replicas.
+    let isMetadataOnly: Bool
     var wasClean: Bool { directory?.wasClean ?? false }
 
-    package init(disk: BrokerDisk, directory: LogDirectory?, failure: String?) {
+    package init(disk: BrokerDisk, directory: LogDirectory?, failure: String?, isMetadataOnly: Bool = false) {
+        self.isMetadataOnly = isMetadataOnly
         self.disk = disk
         self.directory = directory
         self.failure = failure
@@ -25,6 +28,7 @@ final class LogDirectories: RandomAccessCollection {
         let disk: BrokerDisk
         /// Nil when it could not be opened.
         let directory: LogDirectory?
+        var isMetadataOnly = false
         var partitionCount = 0
         /// The result of the last periodic check.
         var space: DiskSpace?
@@ -40,7 +44,7 @@ final class LogDirectories: RandomAccessCollection {
     private var entries: [Entry]
 
     init(_ opened: [OpenedDirectory]) {
-        entries = opened.map { Entry(disk: $0.disk, directory: $0.directory) }
+        entries = opened.map { Entry(disk: $0.disk, directory: $0.directory, isMetadataOnly: $0.isMetadataOnly) }
     }
 
     var startIndex: Int { 0 }
@@ -68,7 +72,7 @@ final class LogDirectories: RandomAccessCollection {
             if !isElsewhereToo || entries.contains(where: \.isOffline) { return nil }
         }
         func best(_ isAllowed: (Entry) -> Bool) -> Int? {
-            entries.indices.filter { isAllowed(entries[$0]) }.min { entries[$0].partitionCount < entries[$1].partitionCount }
+            entries.indices.filter { !entries[$0].isMetadataOnly && isAllowed(entries[$0]) }.min { entries[$0].partitionCount < entries[$1].partitionCount }
         }
         let hasRoom = { (entry: Entry) in entry.disk.standing == .open || entry.disk.standing == .throttled }
         if let index = best({ hasRoom($0) && !$0.isCordoned && !$0.pace.isSlow && !isStalled($0.disk) }) { return index }

@@ -30,7 +30,7 @@ package struct LogDirectoryInventory {
         let listed = topics.all.values.filter { wanted == nil || wanted?[$0.name.exact] != nil }.sorted {
             $0.name < $1.name
         }
-        return loop.directories.enumerated().map { index, entry in
+        return loop.directories.enumerated().filter { !$0.element.isMetadataOnly }.map { index, entry in
             var found: [(name: String, partitions: [(index: Int32, bytes: Int64)])] = []
             for topic in listed {
                 var sizes: [(index: Int32, bytes: Int64)] = []

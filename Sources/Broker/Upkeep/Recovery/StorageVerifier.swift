@@ -43,7 +43,8 @@ final class StorageVerifier {
             refresh.isDue(
                 at: loop.now,
                 isDegraded: health.hasUnderReplicatedPartitions
-                    || loop.image.brokers.values.contains { $0.isFenced })
+                    || loop.image.brokers.values.contains { $0.isFenced }
+                    || loop.image.controllers.values.contains { $0.isFenced })
         else { return }
         write(epoch: loop.brokerEpoch)
     }
@@ -76,6 +77,9 @@ final class StorageVerifier {
     }
 
     private func unfence() {
+        if loop.broker.config.isControllerOnly {
+            return BrokerLifecycle(loop: loop, controller: controller).serve()
+        }
         guard loop.image.brokers[loop.nodeID]?.isFenced == true else { return }
         controller.submitWithRetry(.unfenceBroker(loop.nodeID, epoch: loop.brokerEpoch))
     }

@@ -52,7 +52,11 @@ package final class LogMover {
 
     /// Queues a move, in place of any earlier one of that replica.
     package func move(_ id: TopicPartition, to path: String) -> ErrorCode {
-        guard let destination = directories.firstIndex(where: { $0.disk.disk.name == path }) else {
+        guard
+            let destination = directories.firstIndex(where: {
+                $0.disk.disk.name == path && !$0.isMetadataOnly
+            })
+        else {
             return .logDirNotFound
         }
         guard !directories[destination].isOffline else { return .kafkaStorageError }

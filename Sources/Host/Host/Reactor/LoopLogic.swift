@@ -67,6 +67,7 @@ enum HostMessage<Message: Sendable>: Sendable {
     /// A connection that loop 0 accepted for this loop.
     case adopt(descriptor: Int32, listener: OpenListener, peer: String, port: UInt16)
     case moved(MovedConnection)
+    case adminClient(AdminClientConnection)
     /// The addresses of a host that this loop wants to connect to.
     case resolved(dial: UInt32, Result<[String], ResolverPool.Failure>)
     /// There is room in memory for so many bytes that the connection's frame lacks.

@@ -99,7 +99,8 @@ extension LoopThread {
     }
 
     /// Hands the bytes to the logic and keeps what it leaves.
-    private func process(_ connection: SocketConnection, _ bytes: UnsafeMutableRawBufferPointer) {
+    func process(_ connection: SocketConnection, _ bytes: UnsafeMutableRawBufferPointer) {
+        if connection.mayBeKafkaClient, handOverIfKafkaClient(connection, bytes) { return }
         let requestsBefore = connection.broker.requestCount
         let consumed = logic.received(connection.broker, bytes, now: now)
         if consumed > 0 { connection.greetBy = nil }

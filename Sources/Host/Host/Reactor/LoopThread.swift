@@ -225,6 +225,7 @@ final class LoopThread<Logic: LoopLogic> {
             case .adopt(let descriptor, let listener, let peer, let port):
                 adopt(descriptor, listener: listener, peer: peer, port: port)
             case .moved(let moved): adopt(moved)
+            case .adminClient(let client): adopt(client)
             case .resolved(let dial, let addresses): resolved(dial, addresses)
             case .placed(let key, let lacking): placed(key, lacking)
             case .warmed(let key):
@@ -251,6 +252,7 @@ final class LoopThread<Logic: LoopLogic> {
         let connection = insert(
             descriptor, broker, limits: limits(of: listener),
             memory: listener.isForReplicas ? nil : context.memory)
+        connection.mayBeKafkaClient = listener.isForReplicas
         if let milliseconds = listener.greetingMs {
             connection.acceptedAt = now.instant
             connection.greetBy = now.instant.adding(milliseconds: milliseconds)
@@ -305,6 +307,17 @@ final class LoopThread<Logic: LoopLogic> {
     /// Closes at once; what is queued is not sent.
     func drop(_ connection: SocketConnection) {
         guard connection.broker.hostIndex >= 0 else { return }
+        forget(connection)
+        if let handshake = connection.handshake.take() {
+            _ = nt_epoll_remove(epoll, connection.descriptor)
+            return handshake.abandon()
+        }
+        if let session = connection.tls.take() { endSession(session, of: connection) }
+        close(connection.descriptor)
+    }
+
+    /// Releases everything of a connection but its socket and TLS session.
+    func forget(_ connection: SocketConnection) {
         connection.broker.hostIndex = -1
         logic.closed(connection.broker)
         connections.remove(connection)
@@ -314,12 +327,6 @@ final class LoopThread<Logic: LoopLogic> {
         connection.elsewhereBytes = 0
         account(connection, isFrameOver: true)
         connection.limits?.release(connection.broker.peer)
-        if let handshake = connection.handshake.take() {
-            _ = nt_epoll_remove(epoll, connection.descriptor)
-            return handshake.abandon()
-        }
-        if let session = connection.tls.take() { endSession(session, of: connection) }
-        close(connection.descriptor)
     }
 
     /// Watches the socket for what can be done with it just now.

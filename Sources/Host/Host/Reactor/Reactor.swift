@@ -143,6 +143,7 @@ package final class Reactor: Sendable {
                 switch message {
                 case .adopt(let descriptor, _, _, _): close(descriptor)
                 case .moved(let connection): close(connection.descriptor)
+                case .adminClient(let client): close(client.descriptor)
                 default: break
                 }
             }

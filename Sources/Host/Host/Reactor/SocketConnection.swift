@@ -21,6 +21,8 @@ final class SocketConnection {
     var handshake: ServerHandshake?
     /// Nothing has been received yet.
     var isNew = true
+    /// Accepted on a controller listener, and its first frame has not yet shown which protocol it speaks.
+    var mayBeKafkaClient = false
     /// The peer has closed its side, but its requests are still to be served.
     var hasPeerClosed = false
     /// It is in the loop's `bufferedInputQueue`.

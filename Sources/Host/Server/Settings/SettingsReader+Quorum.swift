@@ -8,8 +8,13 @@ extension SettingsReader {
         var quorum = QuorumSettings()
         let roles = list("process.roles")
         quorum.mayVote = roles.contains("controller")
-        if !roles.contains("broker") {
-            add("process.roles", "controller-only nodes are not supported; set process.roles=broker,controller")
+        quorum.hasBrokerRole = roles.contains("broker")
+        if roles.isEmpty { add("process.roles", "no role is set; use broker, controller or broker,controller") }
+        if quorum.mayVote, !quorum.hasBrokerRole, listener == nil {
+            add(
+                "process.roles",
+                "a controller-only node needs a controller listener; set listeners=CONTROLLER://:9093 and "
+                    + "controller.listener.names=CONTROLLER")
         }
         quorum.endpoint = listener.map { endpoint(of: me, $0) }
         quorum.places = places(of: me, listener)
@@ -30,7 +35,7 @@ extension SettingsReader {
                 "\(quorum.brokerHeartbeatMs) ms must be less than broker.session.timeout.ms "
                     + "(\(quorum.brokerSessionMs) ms), or the broker could be fenced between heartbeats")
         }
-        if !quorum.mayVote, quorum.places.isEmpty {
+        if quorum.hasBrokerRole, !quorum.mayVote, quorum.places.isEmpty {
             add(
                 "process.roles",
                 "a broker without the controller role needs the quorum's address; set controller.quorum.bootstrap.servers"
