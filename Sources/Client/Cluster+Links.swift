@@ -136,8 +136,13 @@ extension Cluster {
     private func endpoint(of target: Target) -> Endpoint? {
         switch target {
         case .broker(let id): view.brokers[id]
-        case .any, .controller: settings.bootstrap[bootstrapTurn % settings.bootstrap.count]
+        case .any, .controller: bootstrapCandidates[bootstrapTurn % bootstrapCandidates.count]
         }
+    }
+
+    private var bootstrapCandidates: [Endpoint] {
+        guard settings.fallsBackToKnownBrokers else { return settings.bootstrap }
+        return settings.bootstrap + view.brokers.keys.sorted().map { view.brokers[$0]! }.filter { !settings.bootstrap.contains($0) }
     }
 
     private func order(_ target: Target) -> Int32 {

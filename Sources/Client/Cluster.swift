@@ -19,6 +19,10 @@ package struct Cluster: Sendable {
         /// Whether a topic we ask for may come into being by that.
         package var allowsTopicCreation = false
         package var sasl: SASLLogin?
+        /// Whether the brokers of the last metadata are tried when the bootstrap addresses fail.
+        package var fallsBackToKnownBrokers = false
+        /// The bootstrap addresses are controller listeners (KIP-919), so the view holds the voters and no topics.
+        package var usesControllers = false
 
         package init(bootstrap: [Endpoint]) { self.bootstrap = bootstrap }
     }

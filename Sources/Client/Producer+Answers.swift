@@ -51,6 +51,10 @@ extension Producer {
             .broker(.producerFenced, _):
             again(index, at, inDoubt: false, delayed: true, at: now)
             renewIdentity()
+        case .broker(let code, _) where [.messageTooLarge, .recordListTooLarge].contains(code) && batch.ids.count > 1 && !isLate:
+            lanes[index].rejectedBytes = min(lanes[index].rejectedBytes, batch.bytes.count)
+            lanes[index].inFlight.remove(at: at)
+            requeueHalves(of: batch, in: index)
         case _ where error.isRetriable && !isLate:
             lanes[index].inFlight[at].lastError = error
             again(index, at, inDoubt: error.isInDoubt, delayed: true, at: now)
@@ -64,6 +68,15 @@ extension Producer {
         batch.isInDoubt = batch.isInDoubt || inDoubt
         lanes[index].requeue(batch)
         if delayed { lanes[index].notBefore = now.adding(milliseconds: settings.retryBackoffMs) }
+    }
+
+    /// Queues the halves of a batch that was removed from its lane, in its place.
+    mutating func requeueHalves(of batch: ProducerLane.Batch, in index: Int) {
+        bufferedBytes -= batch.bytes.count
+        for half in batch.halves(codec: settings.codec, level: settings.level) {
+            bufferedBytes += half.bytes.count
+            lanes[index].requeue(half)
+        }
     }
 
     /// Removes the batch, wherever it is, and reports it.

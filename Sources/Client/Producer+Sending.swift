@@ -79,6 +79,11 @@ extension Producer {
     /// Moves a lane's first sealed batch into flight; gives it its sequence when it is sent for the first time.
     private mutating func takeFirst(_ index: Int) -> ProducerLane.Batch {
         var batch = lanes[index].sealed.removeFirst()
+        // The broker would reject it too. A batch that may have been appended must stay whole, to be recognized as a duplicate.
+        while batch.bytes.count >= lanes[index].rejectedBytes, batch.ids.count > 1, !batch.isInDoubt {
+            requeueHalves(of: batch, in: index)
+            batch = lanes[index].sealed.removeFirst()
+        }
         lanes[index].notBefore = nil
         batch.tries += 1
         if case .given(let id, let epoch) = identity, batch.sequence < 0 {

@@ -6,6 +6,7 @@ import Vocabulary
 /// A batch that must be sent again goes back to its place by `serial`, so the order of records never changes.
 struct ProducerLane: Sendable {
     struct Batch: Sendable {
+        /// The number of records before this batch, which leaves serials for the parts of a split batch.
         let serial: Int
         var bytes: [UInt8]
         let ids: [Int]
@@ -33,7 +34,9 @@ struct ProducerLane: Sendable {
     var nextSequence: Int32 = 0
     /// Not to be sent to before, after an error.
     var notBefore: Instant?
-    private var lastSerial = 0
+    /// The size of the smallest batch of several records that the broker rejected as too large.
+    var rejectedBytes = Int.max
+    private var nextSerial = 0
 
     init(place: TopicPartition) { self.place = place }
 
@@ -45,7 +48,7 @@ struct ProducerLane: Sendable {
         if open == nil { open = Open(builder: make(), openedAt: now) }
         open!.builder.append(
             timestamp: record.timestamp.milliseconds, key: record.key, value: record.value,
-            headers: record.headers.map { (key: Array($0.key.utf8), value: $0.value) })
+            headers: record.headers.map { (key: $0.keyBytes, value: $0.value) })
         open!.ids.append(id)
         return open!.builder.sizeInBytes - before
     }
@@ -53,11 +56,11 @@ struct ProducerLane: Sendable {
     mutating func seal() {
         guard var closing = open else { return }
         open = nil
-        lastSerial += 1
         sealed.append(
             Batch(
-                serial: lastSerial, bytes: closing.builder.finish(baseOffset: 0), ids: closing.ids,
+                serial: nextSerial, bytes: closing.builder.finish(baseOffset: 0), ids: closing.ids,
                 createdAt: closing.openedAt))
+        nextSerial += closing.ids.count
     }
 
     /// Back into the queue, at its old place.

@@ -3,11 +3,16 @@ package import Vocabulary
 /// One record on its way to a broker.
 package struct RecordToSend: Equatable, Sendable {
     package struct Header: Equatable, Sendable {
-        package var key: String
+        /// Brokers do not check that a header's key is UTF-8.
+        package var keyBytes: [UInt8]
         package var value: [UInt8]?
 
-        package init(key: String, value: [UInt8]?) {
-            self.key = key
+        package var key: String { String(decoding: keyBytes, as: UTF8.self) }
+
+        package init(key: String, value: [UInt8]?) { self.init(keyBytes: Array(key.utf8), value: value) }
+
+        package init(keyBytes: [UInt8], value: [UInt8]?) {
+            self.keyBytes = keyBytes
             self.value = value
         }
     }
