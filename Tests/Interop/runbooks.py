@@ -13,6 +13,7 @@ def rolling_restart(cluster: Cluster, load: Workload) -> None:
         server.start(40)
         cluster.wait_ready()
         load.wait_for_progress()
+    cluster.wait_in_sync()
     cluster.tool("topic", "elect")
 
 

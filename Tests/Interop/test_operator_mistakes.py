@@ -15,7 +15,8 @@ def test_a_broker_unregistered_too_early_is_reported_and_can_still_be_drained(ne
     cluster.servers[2].stop()
     eventually(lambda: all(cluster.topics(s)["alone"][0].leader == -1 for s in cluster.running), what="no leader")
 
-    assert "PREFERRED_LEADER_NOT_AVAILABLE" in cluster.tool("topic", "elect", "pair", code=0)
+    assert "PREFERRED_LEADER_NOT_AVAILABLE" in cluster.tool("topic", "elect", "pair", code=1)
+    assert "PREFERRED_LEADER_NOT_AVAILABLE" in cluster.tool("topic", "elect", "pair", "--skip-unavailable", code=0)
     assert "ELIGIBLE_LEADERS_NOT_AVAILABLE" in cluster.tool("topic", "elect", "--unclean", code=1)
 
     output = cluster.tool("cluster", "unregister", 3, code=0)

@@ -32,9 +32,18 @@ package final class ConsumeLoop {
     }
 
     package func unassign(_ place: TopicPartition) {
-        driver.with(0) { client, _ in client.unassign(place) }
+        failures += driver.with(0) { client, _ in
+            client.unassign(place)
+            return client.takeFailures()
+        }
+        failures.removeAll { $0.place == place }
         (positions[place.partition], printedUpTo[place.partition]) = (nil, nil)
     }
+
+    /// Restores the position of a partition that is assigned again.
+    package func resume(_ partition: Int32, at offset: Int64) { (positions[partition], printedUpTo[partition]) = (offset, offset) }
+
+    package var view: ClusterView { driver.machines[0].cluster.view }
 
     package var isStopped: Bool { driver.isInterrupted || printed >= countMax || output.isClosed }
     package var isFinished: Bool { driver.machines[0].consumer.isFinished }

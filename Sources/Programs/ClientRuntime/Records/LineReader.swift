@@ -1,81 +1,81 @@
-package import Client
 import Glibc
-import Vocabulary
 
-/// Standard input as records: a line each.
+/// Why a line of the input is not a record.
+package struct LineProblem: Error {
+    package let message: String
+
+    package init(_ message: String) { self.message = message }
+}
+
+/// Splits standard input into numbered lines.
 package struct LineReader {
-    private let separator: [UInt8]?
-    private let null: [UInt8]?
-    private let headers: [RecordToSend.Header]
-    private let partition: Int32?
+    /// Keeps byte order marks and carriage returns.
+    private let isRaw: Bool
     private var bytes: [UInt8] = []
-    private var at = 0
+    private var start = 0
+    /// No line feed is between `start` and here.
+    private var searched = 0
+    private var isSkippingLongLine = false
     private(set) var isAtEnd = false
-    /// Lines without the separator.
-    package private(set) var badLines = 0
+    /// Of the last line returned, starting at 1.
+    private(set) var number = 0
+    /// Why the input ended early.
+    package private(set) var failure: String?
 
-    package init(separator: [UInt8]?, null: [UInt8]?, headers: [RecordToSend.Header], partition: Int32?) {
-        self.separator = separator
-        self.null = null
-        self.headers = headers
-        self.partition = partition
-    }
+    /// Above the default request limit of any broker, and low enough that input without line feeds cannot exhaust memory.
+    static let lineBytesMax = 256 << 20
+    private static let readBytes = 64 * 1024
+    private static let (lineFeed, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
+    private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+
+    package init(isRaw: Bool) { self.isRaw = isRaw }
 
     /// Reads what is there, at most 64 KiB.
     mutating func fill() {
-        bytes.removeFirst(at)
-        at = 0
+        if searched - start > Self.lineBytesMax { (start, isSkippingLongLine) = (searched, true) }
+        bytes.removeFirst(start)
+        (start, searched) = (0, searched - start)
         let kept = bytes.count
-        bytes.append(contentsOf: repeatElement(0, count: 64 * 1024))
-        let count = bytes.withUnsafeMutableBytes { read(0, $0.baseAddress! + kept, 64 * 1024) }
-        bytes.removeLast(64 * 1024 - max(0, count))
-        if count == 0 || (count < 0 && errno != EINTR && errno != EAGAIN) { isAtEnd = true }
+        bytes.append(contentsOf: repeatElement(0, count: Self.readBytes))
+        let count = bytes.withUnsafeMutableBytes { read(0, $0.baseAddress! + kept, Self.readBytes) }
+        let error = count < 0 ? errno : 0
+        bytes.removeLast(Self.readBytes - max(0, count))
+        if count == 0 { isAtEnd = true }
+        if ![0, EINTR, EAGAIN].contains(error) { stop("cannot read standard input: \(describe(error))") }
+        if number == 0, !isRaw, !isSkippingLongLine { checkEncoding() }
     }
 
-    /// The next whole line's record; at the end of the input also a last line without its newline.
-    mutating func next(at time: Timestamp) -> RecordToSend? {
-        while at < bytes.count {
-            let line: ArraySlice<UInt8>
-            if let newline = bytes[at...].firstIndex(of: UInt8(ascii: "\n")) {
-                line = bytes[at..<newline]
-                at = newline + 1
-            } else if isAtEnd {
-                line = bytes[at...]
-                at = bytes.count
-            } else {
-                return nil
-            }
-            if let record = record(line, at: time) { return record }
-            badLines += 1
+    /// The next complete line without its line ending. At the end of the input, the last line needs none.
+    mutating func next() throws(LineProblem) -> ArraySlice<UInt8>? {
+        let lineFeed = bytes[searched...].firstIndex(of: Self.lineFeed)
+        searched = lineFeed.map { $0 + 1 } ?? bytes.count
+        guard lineFeed != nil || isAtEnd && (start < bytes.count || isSkippingLongLine) else { return nil }
+        var line = bytes[start..<(lineFeed ?? bytes.count)]
+        start = searched
+        number += 1
+        if isSkippingLongLine || line.count > Self.lineBytesMax {
+            isSkippingLongLine = false
+            throw LineProblem("the line is longer than \(Self.lineBytesMax >> 20) MiB; split it into several records")
         }
-        return nil
+        if isRaw { return line }
+        if number == 1, line.starts(with: Self.byteOrderMark) { line.removeFirst(Self.byteOrderMark.count) }
+        if lineFeed != nil, line.last == Self.carriageReturn { line.removeLast() }
+        return lineFeed == nil && line.isEmpty ? nil : line
     }
 
-    private func record(_ line: ArraySlice<UInt8>, at time: Timestamp) -> RecordToSend? {
-        var record = RecordToSend(value: nil, timestamp: time)
-        record.headers = headers
-        record.partition = partition
-        guard let separator else {
-            record.value = field(line)
-            return record
+    /// Such input would silently become wrong records.
+    private mutating func checkEncoding() {
+        let remedy = "or pass --raw to send the bytes as they are"
+        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
+            stop("line 1: the input is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8', \(remedy)")
+        } else if isAtEnd, !bytes.contains(Self.lineFeed), bytes.contains(Self.carriageReturn) {
+            stop("line 1: the input has carriage returns but no line feed; convert its line endings, \(remedy)")
         }
-        guard let place = find(separator, in: line) else { return nil }
-        record.key = field(line[..<place])
-        record.value = field(line[(place + separator.count)...])
-        return record
     }
 
-    private func field(_ bytes: ArraySlice<UInt8>) -> [UInt8]? {
-        let bytes = Array(bytes)
-        return bytes == null ? nil : bytes
-    }
-
-    private func find(_ needle: [UInt8], in line: ArraySlice<UInt8>) -> Int? {
-        var from = line.startIndex
-        while let first = line[from...].firstIndex(of: needle[0]) {
-            if line[first...].starts(with: needle) { return first }
-            from = first + 1
-        }
-        return nil
+    /// Drops the incomplete line.
+    private mutating func stop(_ reason: String) {
+        (bytes, start, searched, isSkippingLongLine) = ([], 0, 0, false)
+        (isAtEnd, failure) = (true, reason)
     }
 }

@@ -1,6 +1,6 @@
 package import Client
 package import TLS
-package import Vocabulary
+import Vocabulary
 
 /// Reads lines as fast as the producer takes them, until both are done.
 package final class ProduceLoop {
@@ -8,20 +8,25 @@ package final class ProduceLoop {
 
     package let driver: SocketDriver<ProducerClient>
     package let topic: String
-    package private(set) var lines: LineReader
+    package private(set) var input: RecordInput
+    private let explain: (ClientError) -> String
     private var waiting: RecordToSend?  // Read, not yet accepted.
     private var accepted = 0
     package private(set) var delivered = 0
     package private(set) var deliveredBytes = 0
     package private(set) var failed = 0
-    package private(set) var firstError: (TopicPartition, ClientError)?
     private var isWatching = false
     private var isUnauthorized = false
 
-    package init(_ client: ProducerClient, tls: TLSContext?, topic: String, lines: LineReader) {
+    /// A record's id holds its line number above its size, which is all that a delivery report needs.
+    private static let sizeBits = 29
+
+    /// - Parameter explain: describes why records were not delivered.
+    package init(_ client: ProducerClient, tls: TLSContext?, topic: String, input: RecordInput, explain: @escaping (ClientError) -> String) {
         driver = SocketDriver([client], tls: tls)
         self.topic = topic
-        self.lines = lines
+        self.input = input
+        self.explain = explain
     }
 
     /// A broker refused the handshake or the credentials, or the client lacks a permission. Retrying does not help.
@@ -31,11 +36,11 @@ package final class ProduceLoop {
     /// Sends standard input and waits for the delivery reports. The topic's partitions must be known.
     package func sendInput() throws(SendError) {
         var inputIsReady = false
-        while !(lines.isAtEnd && waiting == nil), !driver.isInterrupted, !isRefused {
-            if inputIsReady { lines.fill() }
+        while !(input.lines.isAtEnd && waiting == nil), !driver.isInterrupted, !isRefused {
+            if inputIsReady { input.fill() }
             let isFull = try offer()
             collect()
-            if isRefused || (lines.isAtEnd && !isFull) { continue }
+            if isRefused || (input.lines.isAtEnd && !isFull) { continue }
             setWatching(!isFull)
             // A regular file cannot be watched, and need not be: it is always ready.
             inputIsReady = !isFull && !isWatching
@@ -53,13 +58,16 @@ package final class ProduceLoop {
     private func offer() throws(SendError) -> Bool {
         let outcome = driver.with(0) { client, now -> Producer.Admission in
             let time = wallClock()
-            while let record = waiting ?? lines.next(at: time) {
+            while let record = waiting ?? input.next(at: time) {
                 waiting = record
-                // A record's id comes back with the word on it: its size is all that is wanted then.
                 let size = (record.key?.count ?? 0) + (record.value?.count ?? 0)
-                switch client.append(record, to: topic, id: size, at: now) {
+                switch client.append(record, to: topic, id: input.lines.number << Self.sizeBits | size, at: now) {
                 case .accepted:
                     accepted += 1
+                    waiting = nil
+                case .unknownPlace where input.partition == nil && record.partition != nil:
+                    let count = client.cluster.view.topics[topic]?.partitions.count ?? 0
+                    input.rejectLine("topic \(topic) has no partition \(record.partition!), only \(count) in all; add partitions, or pass --ignore partition")
                     waiting = nil
                 case let refusal: return refusal
                 }
@@ -84,13 +92,19 @@ package final class ProduceLoop {
         for report in driver.with(0, { client, _ in client.takeReports() }) {
             if let error = report.error {
                 failed += report.ids.count
+                if !isUnauthorized { input.report("\(Self.lines(of: report.ids)): \(report.place): \(explain(error))") }
                 if case .broker(let code, _) = error, [.topicAuthorizationFailed, .clusterAuthorizationFailed].contains(code) { isUnauthorized = true }
-                firstError = firstError ?? (report.place, error)
             } else {
                 delivered += report.ids.count
-                deliveredBytes += report.ids.reduce(0, +)
+                deliveredBytes += report.ids.reduce(0) { $0 + $1 & (1 << Self.sizeBits - 1) }
             }
         }
+    }
+
+    private static func lines(of ids: [Int]) -> String {
+        let (first, last) = (ids[0] >> sizeBits, ids[ids.count - 1] >> sizeBits)
+        if ids.count == 1 { return "line \(first)" }
+        return last - first + 1 == ids.count ? "lines \(first) to \(last)" : "\(ids.count) of lines \(first) to \(last)"
     }
 
     private func finish() {

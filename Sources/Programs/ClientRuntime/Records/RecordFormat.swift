@@ -55,13 +55,13 @@ package struct RecordFormat: Sendable {
     }
 
     private func headers(_ record: FetchedChunk.Record, _ payload: RawSpan) -> [(
-        key: String, value: [UInt8]?
+        key: [UInt8], value: [UInt8]?
     )] {
         guard record.view.headerCount > 0 else { return [] }
-        var pairs: [(key: String, value: [UInt8]?)] = []
+        var pairs: [(key: [UInt8], value: [UInt8]?)] = []
         try? forEachHeader(of: record.view, in: payload) { key, value in
             pairs.append(
-                (String(decoding: bytes(key, payload), as: UTF8.self), value.map { bytes($0, payload) }))
+                (bytes(key, payload), value.map { bytes($0, payload) }))
         }
         return pairs
     }
@@ -84,10 +84,16 @@ package struct RecordFormat: Sendable {
                 "headers",
                 .array(
                     headers(record, payload).map {
-                        .object([("name", .string($0.key)), field("value", $0.value)])
+                        .object(headerName($0.key) + [field("value", $0.value)])
                     })
             ))
         return .object(pairs)
+    }
+
+    /// `name` is always there. If it had to replace invalid UTF-8, `nameBase64` has the exact bytes.
+    private func headerName(_ bytes: [UInt8]) -> [(String, JSON)] {
+        let exact = field("name", bytes)
+        return exact.0 == "name" ? [exact] : [("name", .string(String(decoding: bytes, as: UTF8.self))), exact]
     }
 
     private func field(_ name: String, _ bytes: [UInt8]?) -> (String, JSON) {

@@ -156,6 +156,22 @@ struct BenchReporting: ParsableArguments {
     var progress: Bool?
     @Option(help: "A label for this run in the JSON result.") var label: String?
 
+    func validate() throws { try Self.requireWritable(json) }
+
+    /// Fails before a run whose result could not be saved. It leaves an existing file as it is.
+    static func requireWritable(_ path: String?) throws {
+        guard let path, path != "-" else { return }
+        var status = stat()
+        var problem = stat(path, &status) == 0 ? 0 : errno
+        if problem == 0 {
+            problem = status.st_mode & S_IFMT == S_IFDIR ? EISDIR : access(path, W_OK) == 0 ? 0 : errno
+        } else if problem == ENOENT, !path.isEmpty {
+            let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
+            problem = access(directory, W_OK | X_OK) == 0 ? 0 : errno
+        }
+        if problem != 0 { throw SystemError("cannot write \(path): \(describe(problem)); choose another file for --json") }
+    }
+
     /// - Parameter path: a file, or - for standard output.
     static func write(_ result: JSON, to path: String) throws {
         let line = Array("\(result)\n".utf8)

@@ -13,6 +13,8 @@ struct BenchOutput: ParsableArguments {
     var progress: Bool?
     @Option(help: "A label for this run in the JSON result.") var label: String?
 
+    func validate() throws { try BenchReporting.requireWritable(json) }
+
     func showProgress(_ line: String) {
         if progress ?? (isatty(STDERR_FILENO) == 1) { complain(line) }
     }

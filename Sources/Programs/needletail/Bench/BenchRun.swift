@@ -35,6 +35,7 @@ final class BenchRun {
         self.timing = timing
         self.reporting = reporting
         self.recordBytes = recordBytes
+        if kind != "consume" { try connection.target().allow(.change) }
         loop = BenchLoop(clients, tls: try connection.config.load().kafkaTLS, isEndToEnd: kind == "end-to-end", records: timing.records)
         showsProgress = reporting.progress ?? (isatty(2) == 1)
         // Large buffers come and go all the time: they must not be mapped and unmapped each time.

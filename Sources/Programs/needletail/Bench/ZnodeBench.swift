@@ -75,7 +75,7 @@ struct BenchZnode: ParsableCommand {
 
     private var described: Described {
         [
-            ("zookeeper", .string(service.zookeeper)), ("workload", .string(workload.description)),
+            ("zookeeper", .string((try? service.servers()) ?? "")), ("workload", .string(workload.description)),
             ("clients", .int(Int64(clients))), ("inFlight", .int(Int64(inFlight))),
             ("size", .int(Int64(size.bytes))), ("nodes", .int(Int64(nodes))), ("path", .string(path)),
             ("warmupSeconds", .number(Double(warmup.milliseconds) / 1000)),

@@ -22,6 +22,7 @@ final class ZnodeRun {
 
     init(_ command: BenchZnode, _ plan: ZnodePlan) throws {
         self.command = command
+        try command.service.target().allow(.change)
         loop = try ZnodeLoop(
             (0..<command.clients).map { index in
                 ZnodeLoad(plan, index: index, client: try command.service.settings(index: index))
@@ -70,7 +71,7 @@ final class ZnodeRun {
             connected == 0
             ? "check that the address is one of a running broker's zookeeper.listeners"
             : "\(connected) of \(loads.count) clients are connected: does the service limit them (maxClientCnxns)?"
-        return Failure.unavailable("\(command.service.zookeeper): \(reason); \(advice)")
+        return Failure.unavailable("\((try? command.service.servers()) ?? ""): \(reason); \(advice)")
     }
 
     private func measure() throws {

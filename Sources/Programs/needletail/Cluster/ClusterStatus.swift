@@ -81,6 +81,8 @@ struct ClusterBrokers: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "brokers", abstract: "List the brokers and identify the controller.",
         discussion: """
+            A cordoned broker gets no new replicas. To show that, the command needs describe on the cluster.
+
             Examples:
               needletail cluster brokers
               needletail cluster brokers --fenced --json
@@ -93,6 +95,7 @@ struct ClusterBrokers: ParsableCommand {
     func run() throws {
         let session = try AdminSession(connection)
         let response = try asking { try session.call(AdminRequests.describeCluster(includeFenced: fenced), to: .any) }
+        let cordoned = try cordonStates(of: response.brokers.filter { !$0.isFenced }.map(\.brokerId).sorted(), session)
         var rows = [["broker", "address", "rack", "state"]]
         for broker in response.brokers.sorted(by: { $0.brokerId < $1.brokerId }) {
             let isController = broker.brokerId == response.controllerId
@@ -102,14 +105,33 @@ struct ClusterBrokers: ParsableCommand {
                         ("id", .int(Int64(broker.brokerId))), ("host", .string(broker.host)),
                         ("port", .int(Int64(broker.port))), ("rack", broker.rack.map(JSON.string) ?? .null),
                         ("fenced", .bool(broker.isFenced)), ("controller", .bool(isController)),
+                        ("cordoned", cordoned[broker.brokerId].map(JSON.bool) ?? .null),
                     ]))
             }
             rows.append([
-                "\(broker.brokerId)", "\(broker.host):\(broker.port)", broker.rack ?? "-",
-                broker.isFenced ? "fenced" : isController ? "controller" : "up",
+                "\(broker.brokerId)", Endpoint(host: broker.host, port: broker.port).description, broker.rack ?? "-",
+                (broker.isFenced ? "fenced" : isController ? "controller" : "up") + (cordoned[broker.brokerId] == true ? ",cordoned" : ""),
             ])
         }
         if !json { printTable(rows) }
+    }
+
+    /// A broker is cordoned if all its log directories are (KIP-1066). One that does not tell has no entry.
+    private func cordonStates(of ids: [Int32], _ session: AdminSession) throws -> [Int32: Bool] {
+        var request = DescribeLogDirsRequest()
+        request.topics = []
+        let results = try session.callEach(request, to: ids.map { .broker(BrokerID($0)) }, withinMs: min(3000, connection.requestTimeout))
+        var states: [Int32: Bool] = [:]
+        for (id, result) in zip(ids, results) {
+            switch result {
+            case .success(let response) where response.errorCode == 0:
+                let online = response.results.filter { $0.errorCode == 0 }
+                states[id] = !online.isEmpty && online.allSatisfy(\.isCordoned)
+            case .success: break
+            case .failure(let error): complain("warning: cannot tell whether broker \(id) is cordoned: \(error)")
+            }
+        }
+        return states
     }
 }
 

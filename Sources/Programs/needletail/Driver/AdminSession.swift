@@ -13,16 +13,26 @@ final class AdminSession {
     private let bootstrap: String
     /// While set, a failed TLS handshake or authentication fails only the calls to that broker.
     private var toleratesRefusals = false
+    private let check: TargetCheck
+    /// While set, the owner handles outages: a call that gets no response within this time throws a retriable
+    /// `ClientError` and prints nothing. An interrupt throws `Interrupted` once, so that the owner can still clean up.
+    var outageTimeoutMs: Int64?
+    private var hasThrownInterrupt = false
+
+    struct Interrupted: Error {}
 
     /// - Parameter requiredClientID: overrides even the `client.id` of `--command-config`.
-    init(_ options: ConnectionOptions, clientID: String = "needletail-admin", requiredClientID: String? = nil) throws {
+    init(_ options: ConnectionOptions, clientID: String = "needletail-admin", requiredClientID: String? = nil, usesControllers: Bool = false) throws {
         var settings = try options.settings(clientID: clientID)
         settings.clientID = requiredClientID ?? settings.clientID
+        settings.usesControllers = usesControllers
         driver = SocketDriver([AdminClient(settings)], tls: try options.config.load().kafkaTLS)
         timeoutMs = options.requestTimeout
         bootstrap = try options.servers()
+        check = try options.target()
     }
 
+    var usesControllers: Bool { driver.machines[0].cluster.settings.usesControllers }
     var view: ClusterView { driver.machines[0].cluster.view }
 
     /// Waits for a Metadata answer that was asked for after this call, so that the controller and leaders are known.
@@ -34,7 +44,7 @@ final class AdminSession {
             if let topics { client.follow(topics) } else { client.followAllTopics() }
             client.refresh()
         }
-        let limit = now().adding(milliseconds: timeoutMs)
+        let limit = now().adding(milliseconds: outageTimeoutMs ?? timeoutMs)
         while driver.machines[0].cluster.viewAge == age { try turn(until: limit) }
         return view
     }
@@ -43,11 +53,12 @@ final class AdminSession {
     func call<Request: RequestMessage>(
         _ request: Request, to target: Cluster.Target = .controller, versionMin: Int16 = 0, versionMax: Int16 = .max, lowering: MessageCall<Request>.Lowering? = nil
     ) throws -> Request.Response {
+        try check.allow(Impact(request))
         if driver.machines[0].cluster.viewAge == 0 { try refresh() }
         let token = driver.with(0) { client, now in
             client.ask(MessageCall(request, versionMin: versionMin, versionMax: versionMax, lowering: lowering), of: target, at: now)
         }
-        let limit = now().adding(milliseconds: timeoutMs + 1_000)
+        let limit = now().adding(milliseconds: (outageTimeoutMs ?? timeoutMs) + 1_000)
         while true {
             if let result = driver.with(0, { client, _ in client.take(token) }) {
                 return try Self.authorized(result.get().read(as: Request.Response.self))
@@ -126,13 +137,18 @@ final class AdminSession {
     private func turn(until limit: Instant, wakingAt wake: Instant = .distantFuture) throws {
         try poll(until: min(limit, wake))
         guard now() >= limit else { return }
+        if outageTimeoutMs != nil { throw ClientError.timedOut }
         let cause = driver.isResolving ? "a DNS lookup has not finished" : "it may be waiting for a quorum, so check its log or /ready"
         throw Failure.unavailable("no response from \(bootstrap) within \(timeoutMs) ms; \(cause)")
     }
 
     private func poll(until limit: Instant) throws {
         driver.turn(until: limit)
-        if driver.isInterrupted { throw ExitCode(130) }
+        if driver.isInterrupted, outageTimeoutMs == nil { throw ExitCode(130) }
+        if driver.isInterrupted, !hasThrownInterrupt {
+            hasThrownInterrupt = true
+            throw Interrupted()
+        }
         if toleratesRefusals {
             driver.handshakeFailure = nil
         } else if driver.machines[0].cluster.viewAge == 0 {
@@ -140,7 +156,7 @@ final class AdminSession {
         } else if let failure = driver.handshakeFailure {
             throw Failure.failed(failure)
         }
-        if let reason = driver.machines[0].cluster.unreachable {
+        if outageTimeoutMs == nil, let reason = driver.machines[0].cluster.unreachable {
             throw Failure.unavailable(reason)
         }
     }

@@ -7,11 +7,16 @@ struct ConnectionOptions: ParsableArguments {
     @Option(
         name: [.customShort("b"), .long, .customLong("bootstrap-server")],
         help: ArgumentHelp(
-            "Comma-separated bootstrap brokers. (default: bootstrap.servers of --command-config, $NEEDLETAIL_BOOTSTRAP, or 127.0.0.1:9092)",
+            "Comma-separated bootstrap brokers. (default: those of --profile or --command-config, $NEEDLETAIL_BOOTSTRAP, the default profile, or 127.0.0.1:9092)",
             valueName: "host:port"))
     var bootstrap: String?
 
-    @OptionGroup var config: CommandConfigOption
+    @OptionGroup private var source: CommandConfigOption
+
+    var config: CommandConfigOption {
+        get { source.with(address: bootstrap) }
+        set { source = newValue }
+    }
 
     @Option(help: ArgumentHelp("Timeout for each request.", valueName: "ms"))
     var requestTimeout: Int64 = ConnectionOptions.defaultTimeoutMs
@@ -19,7 +24,7 @@ struct ConnectionOptions: ParsableArguments {
     static let defaultTimeoutMs: Int64 = 30_000
 
     func validate() throws {
-        if let bootstrap = bootstrap ?? Self.environmentBootstrap, Endpoint.list(bootstrap) == nil {
+        if let bootstrap = bootstrap ?? (source.profile == nil ? Self.environmentBootstrap : nil), Endpoint.list(bootstrap) == nil {
             throw ValidationError("'\(bootstrap)' is not host:port or a comma-separated list of them.")
         }
         if requestTimeout < 1 { throw ValidationError("--request-timeout must be at least 1.") }
@@ -29,14 +34,18 @@ struct ConnectionOptions: ParsableArguments {
 
     /// The command line takes precedence over the environment, also when it only names a file.
     func servers() throws -> String {
+        if bootstrap == nil, let address = try config.profileAddress(.kafka) { return address }
         let configured = try config.load().bootstrap
         let candidates = [bootstrap, config.commandConfig == nil ? nil : configured, Self.environmentBootstrap, configured]
         return candidates.compactMap { $0 }.first ?? "127.0.0.1:9092"
     }
 
+    func target() throws -> TargetCheck { TargetCheck(config, address: try servers()) }
+
     /// The arguments that send a suggested command to the same cluster.
     var arguments: [String] {
         (bootstrap.map { ["--bootstrap", $0] } ?? []) + (config.commandConfig.map { ["--command-config", $0] } ?? [])
+            + ((try? config.selectedProfile()).map { ["--profile", $0.name] } ?? [])
     }
 
     /// - Parameter clientID: used unless the properties have a `client.id`.
@@ -45,6 +54,7 @@ struct ConnectionOptions: ParsableArguments {
         var settings = Cluster.Settings(bootstrap: Endpoint.list(try servers()) ?? [])
         settings.clientID = client.clientID ?? clientID
         settings.sasl = try client.login()
+        settings.fallsBackToKnownBrokers = true
         settings.requestTimeoutMs = requestTimeout
         settings.connectTimeoutMs = min(10_000, requestTimeout)
         prefetchAddresses(of: settings.bootstrap)

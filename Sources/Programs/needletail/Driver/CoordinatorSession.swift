@@ -59,13 +59,13 @@ class CoordinatorSession {
 
     /// Tries again while the broker says that it is not ready, or another takes its place.
     func retrying<Response>(_ error: (Response) -> ErrorCode, _ body: () throws -> Response) throws -> Response {
+        if session.outageTimeoutMs != nil { return try once(error, body) }
         let limit = now().adding(milliseconds: timeoutMs)
         while true {
             do {
                 let response = try body()
                 hasAnswered = true
-                let passing: Set<ErrorCode> = [.coordinatorNotAvailable, .coordinatorLoadInProgress, .notCoordinator]
-                guard passing.contains(error(response)), now() < limit else { return response }
+                guard Self.passing.contains(error(response)), now() < limit else { return response }
             } catch let error as ClientError where error.isRetriable && now() < limit {
                 coordinators = [:]
                 // Where nobody has ever answered the address may be wrong: that is said at once.
@@ -74,6 +74,22 @@ class CoordinatorSession {
                 return try asking { throw error }
             }
             usleep(100_000)
+        }
+    }
+
+    private static let passing: Set<ErrorCode> = [.coordinatorNotAvailable, .coordinatorLoadInProgress, .notCoordinator]
+
+    /// For an owner that retries by itself.
+    /// - Throws: a retriable `ClientError` while the coordinator is unavailable.
+    private func once<Response>(_ code: (Response) -> ErrorCode, _ body: () throws -> Response) throws -> Response {
+        do {
+            let response = try body()
+            if Self.passing.contains(code(response)) { throw ClientError.broker(code(response), nil) }
+            return response
+        } catch let error as ClientError {
+            coordinators = [:]
+            if error.isRetriable { throw error }
+            return try asking { throw error }
         }
     }
 }

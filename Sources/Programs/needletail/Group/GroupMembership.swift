@@ -11,8 +11,8 @@ final class GroupMembership {
     private let groups: GroupSession
     private let id = "needletail-\(getpid())-\(now().nanoseconds)"
     private var epoch: Int32 = 0
-    private(set) var partitions: Set<Int32> = []
-    private var topicID = TopicID.zero
+    /// By topic id, which changes when the topic is re-created.
+    private var assignment: [TopicID: Set<Int32>] = [:]
     private var nextHeartbeat = Instant(nanoseconds: 0)
     private var hasNews = false
 
@@ -21,41 +21,46 @@ final class GroupMembership {
         groups = try GroupSession(connection, clientID: "needletail-consume")
     }
 
-    /// Tells the broker that we are here, if it is time, and what we have.
-    /// - Returns: whether our partitions are others now. Those that are gone must not be read any further.
-    func heartbeat() throws -> Bool {
-        guard now() >= nextHeartbeat || hasNews else { return false }
+    /// From now on, an unavailable coordinator makes a method throw a retriable `ClientError` instead of ending the command.
+    func reportOutages(afterMs timeoutMs: Int64) { groups.session.outageTimeoutMs = timeoutMs }
+
+    func pause() throws { try groups.session.pause() }
+
+    func partitions(of topicID: TopicID) -> Set<Int32> { assignment[topicID] ?? [] }
+
+    /// Sends a heartbeat if one is due. Partitions that it revokes must not be read any further.
+    func heartbeat() throws {
+        guard now() >= nextHeartbeat || hasNews else { return }
         // All of it each time: an answer may be lost on the way, and who says all is told all.
         var request = ConsumerGroupHeartbeatRequest()
         (request.groupId, request.memberId, request.memberEpoch) = (group, id, epoch)
         (request.rebalanceTimeoutMs, request.subscribedTopicNames, request.topicPartitions) = (60_000, [topic], epoch == 0 ? [] : owned)
-        hasNews = false
         let answer = try groups.ask(request, about: group) { .of($0.errorCode) }
+        hasNews = false
         switch ErrorCode.of(answer.errorCode) {
         case .none: break
         case .fencedMemberEpoch, .unknownMemberId:
             // Others have our partitions by now.
-            (epoch, partitions) = (0, [])
-            return true
+            (epoch, assignment, hasNews) = (0, [:], true)
+            return
+        case let error where error.isRetriable && groups.session.outageTimeoutMs != nil: throw ClientError.broker(error, answer.errorMessage)
         case .unsupportedVersion: throw Failure.failed("the broker does not support the consumer group protocol (KIP-848); --group requires Needletail or Kafka 4.0 or later")
         case let error: throw Failure.failed(groupProblem(group, error, answer.errorMessage))
         }
         epoch = answer.memberEpoch
         nextHeartbeat = now().adding(milliseconds: Int64(max(100, answer.heartbeatIntervalMs)))
-        guard let assignment = answer.assignment else { return false }
-        let given = Set(assignment.topicPartitions.flatMap(\.partitions))
-        topicID = assignment.topicPartitions.first?.topicId ?? topicID
-        guard given != partitions else { return false }
-        hasNews = true
-        partitions = given
-        return true
+        guard let topics = answer.assignment?.topicPartitions else { return }
+        let given = Dictionary(topics.map { ($0.topicId, Set($0.partitions)) }) { $0.union($1) }
+        hasNews = given != assignment
+        assignment = given
     }
 
     private var owned: [ConsumerGroupHeartbeatRequest.TopicPartitions] {
-        if partitions.isEmpty { return [] }
-        var one = ConsumerGroupHeartbeatRequest.TopicPartitions()
-        (one.topicId, one.partitions) = (topicID, partitions.sorted())
-        return [one]
+        assignment.map { topicID, partitions in
+            var one = ConsumerGroupHeartbeatRequest.TopicPartitions()
+            (one.topicId, one.partitions) = (topicID, partitions.sorted())
+            return one
+        }
     }
 
     /// Where others, or we, have left off.
@@ -64,10 +69,10 @@ final class GroupMembership {
     }
 
     /// - Returns: false when we are not a member with these partitions any more: others will read on from the last commit.
-    func commit(_ offsets: [Int32: Int64]) throws -> Bool {
+    func commit(_ offsets: [Int32: Int64], topicID: TopicID) throws -> Bool {
         if offsets.isEmpty { return true }
         let wanted = Dictionary(uniqueKeysWithValues: offsets.map { (TopicPartition(topic: topic, partition: $0.key), $0.value) })
-        let errors = try groups.commit(wanted, for: group, member: (id, epoch)).map(\.1)
+        let errors = try groups.commit(wanted, for: group, member: (id, epoch), topicID: topicID).map(\.1)
         if let denial = errors.first(where: \.isAuthorizationFailure) { throw Failure.failed(groupProblem(group, denial, nil)) }
         return errors.allSatisfy { $0 == .none }
     }

@@ -59,13 +59,14 @@ final class GroupSession: CoordinatorSession {
         return found
     }
 
-    func commit(_ offsets: [TopicPartition: Int64], for group: String, member: (id: String, epoch: Int32)? = nil) throws -> [(TopicPartition, ErrorCode)] {
+    /// - Parameter topicID: of the only topic, so that the offsets cannot apply to a re-created one. The results may then lack its name.
+    func commit(_ offsets: [TopicPartition: Int64], for group: String, member: (id: String, epoch: Int32)? = nil, topicID: TopicID = .zero) throws -> [(TopicPartition, ErrorCode)] {
         var request = OffsetCommitRequest()
         request.groupId = group
         if let member { (request.memberId, request.generationIdOrMemberEpoch) = member }
         request.topics = Dictionary(grouping: offsets.keys, by: \.topic).sorted { $0.key < $1.key }.map { name, places in
             var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
-            topic.name = name
+            (topic.name, topic.topicId) = (name, topicID)
             topic.partitions = places.sorted().map { place in
                 var part = OffsetCommitRequest.OffsetCommitRequestPartition()
                 (part.partitionIndex, part.committedOffset) = (place.partition, offsets[place]!)
@@ -73,7 +74,7 @@ final class GroupSession: CoordinatorSession {
             }
             return topic
         }
-        let response = try ask(request, about: group, versionMax: 9) { .of($0.topics.first?.partitions.first?.errorCode ?? 0) }
+        let response = try ask(request, about: group, versionMax: topicID == .zero ? 9 : 10) { .of($0.topics.first?.partitions.first?.errorCode ?? 0) }
         return response.topics.flatMap { topic in
             topic.partitions.map { (TopicPartition(topic: topic.name, partition: $0.partitionIndex), .of($0.errorCode)) }
         }

@@ -9,7 +9,8 @@ struct ConsumeCommand: ParsableCommand {
         commandName: "consume",
         abstract: "Print a topic's records.",
         discussion: """
-            Stops at the end offsets that it finds at startup. With --follow, waits for new records.
+            Stops at the end offsets that it finds at startup. With --follow, waits for new records, also \
+            through outages, and reads added partitions and a re-created topic from their beginning.
 
             With --group, joins a consumer group and resumes from its committed offsets. --from and \
             --timestamp then apply only to partitions without one. An offset is committed after its record \
@@ -35,12 +36,12 @@ struct ConsumeCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(
         parsing: .unconditional, help: """
-            Where to start: beginning (the default), end, an offset, 'ago:90m' or 'time:2026-01-01T12:00' \
-            (UTC). A negative offset counts back from the end of each partition, including transaction \
-            markers.
-            """)
+            Where to start: beginning (the default), end, an offset, 'ago:90m' or an ISO 8601 time such as \
+            '2026-01-01T12:00+01:00' (UTC without the offset). A negative offset counts back from the end of \
+            each partition, including transaction markers.
+            """, transform: From.init(argument:))
     var from: From?
-    @Option(help: ArgumentHelp("Start at this Unix time in milliseconds.", valueName: "ms"))
+    @Option(help: ArgumentHelp("Start at this Unix time in milliseconds, or ISO 8601 time.", valueName: "time"), transform: PastTime.parse)
     var timestamp: Int64?
     @Option(name: .shortAndLong, help: "Read only this partition. May be repeated.") var partition: [Int32] = []
     @Option(name: .shortAndLong, help: ArgumentHelp("Join this consumer group.", valueName: "name")) var group: String?
@@ -52,24 +53,23 @@ struct ConsumeCommand: ParsableCommand {
     @Flag(help: "Include records of open and aborted transactions (read_uncommitted).") var uncommitted = false
     @Flag(name: .shortAndLong, help: "Print the record count to standard error.") var verbose = false
 
-    enum From: ExpressibleByArgument {
+    enum From {
         case beginning, end, offset(Int64), time(Int64)
 
-        init?(argument: String) {
+        init(argument: String) throws {
             switch argument {
             case "beginning": self = .beginning
             case "end": self = .end
             default:
-                if let time = PastTime(argument: argument) {
+                if let time = try PastTime(argument: argument) {
                     self = .time(time.milliseconds)
                 } else if let number = Int64(argument) {
                     self = .offset(number)
                 } else {
-                    return nil
+                    throw ValidationError("expected beginning, end, an offset, an ISO 8601 time, time:MS or ago:AGE")
                 }
             }
         }
-        var defaultValueDescription: String { "beginning" }
     }
 
     func validate() throws {
@@ -79,7 +79,6 @@ struct ConsumeCommand: ParsableCommand {
         if group != nil, !partition.isEmpty { throw ValidationError("--group and --partition cannot be used together.") }
         if group == "" { throw ValidationError("--group must not be empty.") }
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
-        if let timestamp, timestamp < 0 { throw ValidationError("--timestamp must not be negative.") }
     }
 
     func run() throws {
@@ -88,33 +87,30 @@ struct ConsumeCommand: ParsableCommand {
         // A group's offset may have gone with old records.
         settings.outOfRange = group == nil ? nil : .beginning
         if !follow { settings.patienceMs = connection.requestTimeout }
-        let cluster = try connection.settings(clientID: "needletail-consume")
+        var cluster = try connection.settings(clientID: "needletail-consume")
+        // Nothing else reveals added partitions.
+        if follow { cluster.metadataAgeMaxMs = 2000 }
         let loop = ConsumeLoop(
             ConsumerClient(cluster: cluster, consumer: settings), tls: try connection.config.load().kafkaTLS,
             topic: topic, format: format, countMax: count)
         let places = try loop.places(partition)
         if let group {
-            guard let first = places.first else { return }
             let membership = try GroupMembership(group, topic: topic, connection)
-            try GroupConsumption(loop, membership, topic: topic, from: try start(of: first), until: follow ? .never : .atEnd).run()
-            if verbose { complain("\(loop.printed) records from \(topic)") }
-            return
+            try GroupConsumption(loop, membership, from: start, follows: follow, timeoutMs: connection.requestTimeout).run()
+        } else {
+            try DirectConsumption(loop, partitions: partition, from: start, follows: follow).run(places)
         }
-        for place in places {
-            loop.assign(place, from: try start(of: place), until: follow ? .never : .atEnd)
-        }
-        try loop.run()
         if verbose { complain("\(loop.printed) records from \(topic)") }
     }
 
-    private func start(of place: TopicPartition) throws -> ReadStart {
+    private var start: ReadStart {
         if let timestamp { return .timestamp(Timestamp(milliseconds: timestamp)) }
         switch from ?? .beginning {
         case .beginning: return .beginning
         case .end: return .end
         case .time(let milliseconds): return .timestamp(Timestamp(milliseconds: milliseconds))
         case .offset(let number) where number >= 0: return .offset(Offset(number))
-        case .offset(let number): return .beforeEnd(-number)
+        case .offset(let number): return .beforeEnd(-max(number, -.max))
         }
     }
 }

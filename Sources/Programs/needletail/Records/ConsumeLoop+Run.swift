@@ -39,7 +39,7 @@ extension ConsumeLoop {
         Failure.failed(topicProblem(topic, error, nil))
     }
 
-    private func select(_ wanted: [Int32], _ partitions: Int) throws -> [TopicPartition] {
+    func select(_ wanted: [Int32], _ partitions: Int) throws -> [TopicPartition] {
         if let bad = wanted.first(where: { $0 < 0 || $0 >= partitions }) {
             throw Failure.failed(
                 "topic \(topic) has no partition \(bad); valid partitions are 0 to \(partitions - 1)")
@@ -58,16 +58,6 @@ extension ConsumeLoop {
                 "\(error.place): the records after offset \(error.from) cannot be read: \(error.cause)")
         }
         try driver.requireAccess(driver.machines[0].cluster)
-    }
-
-    func run() throws {
-        while !isStopped {
-            // What came with the end is still to be taken.
-            let wasFinished = isFinished
-            try turn()
-            if wasFinished { break }
-        }
-        try finish()
     }
 
     func finish() throws {

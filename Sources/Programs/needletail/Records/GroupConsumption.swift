@@ -2,65 +2,134 @@ import Client
 import ClientRuntime
 import Vocabulary
 
-/// Reads a topic with others: each record is printed by one of them, and again by another only if the first died before it had committed.
+/// Reads a topic as a member of a group. A record is printed twice only if its first reader could not commit it.
 final class GroupConsumption {
     private let loop: ConsumeLoop
     private let membership: GroupMembership
-    private let topic: String
     /// Where nothing is committed yet.
     private let start: ReadStart
-    private let stop: ReadStop
+    private let follows: Bool
+    private let timeoutMs: Int64
+    private var watch: TopicWatch
     private var reading: Set<Int32> = []
     private var committed: [Int32: Int64] = [:]
+    /// Positions in partitions that were taken away, with the committed offset at that time.
+    private var revoked: [Int32: (position: Int64, committed: Int64?)] = [:]
     private var nextCommit = now()
+    private var nextAttempt = now()
+    private var outage: (since: Instant, isReported: Bool)?
+    private var isInterrupted = false
 
     private static let commitMs: Int64 = 1000
     private static let turnMs: Int64 = 200
+    private static let retryMs: Int64 = 200
+    /// How long an outage goes unreported, and how long an interrupted command tries to commit.
+    private static let graceMs: Int64 = 3000
 
-    init(_ loop: ConsumeLoop, _ membership: GroupMembership, topic: String, from start: ReadStart, until stop: ReadStop) {
+    /// - Parameter timeoutMs: of one request. With `follows`, requests to the coordinator are retried without limit.
+    init(_ loop: ConsumeLoop, _ membership: GroupMembership, from start: ReadStart, follows: Bool, timeoutMs: Int64) {
         self.loop = loop
         self.membership = membership
-        self.topic = topic
         self.start = start
-        self.stop = stop
+        self.follows = follows
+        self.timeoutMs = timeoutMs
+        watch = TopicWatch(loop, follows: follows)
+        if follows { membership.reportOutages(afterMs: timeoutMs) }
     }
 
     func run() throws {
         defer { membership.leave() }
-        while !loop.isStopped {
-            if try membership.heartbeat() { try change() }
+        while !loop.isStopped, !isInterrupted {
+            if try watch.update(from: loop.view) {
+                for partition in reading { loop.unassign(place(partition)) }
+                (reading, committed, revoked) = ([], [:], [:])
+            }
+            if now() >= nextAttempt { try attempt(coordinate) }
+            // `attempt` does not turn the loop, and `watch` must see every new view before records are taken.
             try loop.turn(until: now().adding(milliseconds: Self.turnMs))
-            if now() >= nextCommit { try commit() }
-            if stop != .never, !reading.isEmpty, loop.isFinished { break }
+            if follows ? !loop.failures.isEmpty : !reading.isEmpty && loop.isFinished { break }
         }
-        try commit()
+        try commitAtExit()
         try loop.finish()
     }
 
-    /// What we give back is committed first, so that who gets it goes on behind it.
-    private func change() throws {
-        let (old, new) = (reading, membership.partitions)
-        if !old.subtracting(new).isEmpty { try commit() }
-        for partition in old.subtracting(new) {
+    private func coordinate() throws {
+        // A heartbeat acknowledges the last assignment, so that must be in effect first.
+        try adoptAssignment()
+        try membership.heartbeat()
+        try adoptAssignment()
+        if now() >= nextCommit { try commit() }
+    }
+
+    /// - Returns: false if the coordinator is unavailable, or the user interrupted.
+    @discardableResult
+    private func attempt(_ body: () throws -> Void) throws -> Bool {
+        do {
+            try body()
+            if outage?.isReported == true { complain("reconnected to the coordinator of group \(membership.group)") }
+            outage = nil
+            return true
+        } catch is AdminSession.Interrupted {
+            isInterrupted = true
+        } catch let error as ClientError where follows && error.isRetriable {
+            nextAttempt = now().adding(milliseconds: Self.retryMs)
+            let (since, wasReported) = outage ?? (now(), false)
+            let isLong = now() >= since.adding(milliseconds: Self.graceMs)
+            if isLong, !wasReported {
+                complain("warning: the coordinator of group \(membership.group) is unavailable (\(error)); retrying")
+            }
+            outage = (since, isLong)
+        }
+        return false
+    }
+
+    /// Commits before it gives a partition up, so that the next reader continues after what was printed.
+    private func adoptAssignment() throws {
+        let assigned = membership.partitions(of: watch.id)
+        if !reading.isSubset(of: assigned) { try commit() }
+        for partition in reading.subtracting(assigned) {
+            let position = loop.positions[partition] ?? loop.driver.machines[0].consumer.position(of: place(partition))?.value
+            revoked[partition] = position.map { ($0, committed[partition]) }
             loop.unassign(place(partition))
             committed[partition] = nil
+            reading.remove(partition)
         }
-        let fresh = new.subtracting(old)
-        if !fresh.isEmpty {
-            let known = try membership.committed()
-            for partition in fresh.sorted() {
-                committed[partition] = known[partition]
-                loop.assign(place(partition), from: known[partition].map { .offset(Offset($0)) } ?? start, until: stop)
-            }
+        let added = assigned.subtracting(reading)
+        guard !added.isEmpty else { return }
+        let stored = try membership.committed()
+        for partition in added.sorted() {
+            committed[partition] = stored[partition]
+            // A member that was fenced during an outage continues where it was, unless another one has committed since.
+            let own = revoked.removeValue(forKey: partition).flatMap { $0.committed == stored[partition] ? $0.position : nil }
+            let from = (own ?? stored[partition]).map { ReadStart.offset(Offset($0)) } ?? (watch.wasRecreated ? .beginning : start)
+            loop.assign(place(partition), from: from, until: follows ? .never : .atEnd)
+            if let own, own != stored[partition] { loop.resume(partition, at: own) }
         }
-        reading = new
+        reading = assigned
     }
 
     private func commit() throws {
         nextCommit = now().adding(milliseconds: Self.commitMs)
-        let news = loop.positions.filter { reading.contains($0.key) && committed[$0.key] != $0.value }
-        if try membership.commit(news) { committed.merge(news) { $1 } }
+        let changed = loop.positions.filter { reading.contains($0.key) && committed[$0.key] != $0.value }
+        if try membership.commit(changed, topicID: watch.id) { committed.merge(changed) { $1 } }
     }
 
-    private func place(_ partition: Int32) -> TopicPartition { TopicPartition(topic: topic, partition: partition) }
+    private func commitAtExit() throws {
+        let wasInterrupted = isInterrupted || loop.driver.isInterrupted
+        let waitMs = wasInterrupted ? min(Self.graceMs, timeoutMs) : timeoutMs
+        if follows { membership.reportOutages(afterMs: min(Self.graceMs, timeoutMs)) }
+        let deadline = now().adding(milliseconds: waitMs)
+        (isInterrupted, outage) = (false, nil)
+        while try !attempt(commit) {
+            if now() < deadline, !isInterrupted {
+                try attempt(membership.pause)
+                continue
+            }
+            let problem = "cannot commit the last offsets of group \(membership.group), whose coordinator is unavailable; those records will be read again"
+            guard wasInterrupted || isInterrupted else { throw Failure.unavailable(problem) }
+            return complain("warning: \(problem)")
+        }
+    }
+
+    private func place(_ partition: Int32) -> TopicPartition { TopicPartition(topic: loop.topic, partition: partition) }
 }

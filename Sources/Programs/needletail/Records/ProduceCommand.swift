@@ -14,6 +14,9 @@ struct ProduceCommand: ParsableCommand {
             Kafka's Java client and kafka-python. librdkafka (confluent-kafka, kcat) chooses the same \
             partitions only with partitioner=murmur2_random.
 
+            With --format json, each line is an object as 'consume --format json' prints it. It needs value or \
+            valueBase64, and may have key, keyBase64, headers, timestamp and partition.
+
             With --acks all, the producer is idempotent, so retries do not duplicate or reorder records. \
             Prints a summary to standard error, and exits with 1 if any record was not delivered.
 
@@ -21,15 +24,12 @@ struct ProduceCommand: ParsableCommand {
               echo 'hello' | needletail produce greetings
               needletail produce orders --key-separator : --compression zstd < orders.txt
               needletail produce orders --header source=import --partition 0 < lines.txt
+              needletail consume orders --format json | needletail produce orders-copy --format json
             """)
 
     @Argument(help: "The topic.") var topic: String
     @OptionGroup var connection: ConnectionOptions
-    @Option(
-        name: [.customShort("K"), .long],
-        help: "Split each line into key and value at this text. (default: no key)")
-    var keySeparator: String?
-    @Option(help: "Send a key or value that equals this text as null, as for a tombstone.") var null: String?
+    @OptionGroup var input: ProduceInputOptions
     @Option(
         name: [.customShort("H"), .long],
         help: ArgumentHelp("Add a header to every record. May be repeated.", valueName: "name=value"))
@@ -54,7 +54,6 @@ struct ProduceCommand: ParsableCommand {
     }
 
     func validate() throws {
-        if keySeparator == "" { throw ValidationError("--key-separator must not be empty.") }
         if batchBytes < 100 { throw ValidationError("--batch-bytes must be at least 100.") }
         if lingerMs < 0 { throw ValidationError("--linger-ms must not be negative.") }
     }
@@ -70,12 +69,13 @@ struct ProduceCommand: ParsableCommand {
         settings.seed = UInt64(truncatingIfNeeded: wallClock().milliseconds)
         var cluster = try connection.settings(clientID: "needletail-produce")
         cluster.allowsTopicCreation = true
-        let lines = LineReader(
-            separator: keySeparator.map { Array($0.utf8) }, null: null.map { Array($0.utf8) },
+        try connection.target().allow(.change)
+        let records = RecordInput(
+            lines: input.lines, parser: input.parser,
             headers: header.map { .init(key: $0.name, value: Array($0.value.utf8)) }, partition: partition)
         let loop = ProduceLoop(
             ProducerClient(cluster: cluster, producer: settings), tls: try connection.config.load().kafkaTLS,
-            topic: topic, lines: lines)
+            topic: topic, input: records, explain: ProduceLoop.explain)
         try loop.run(isAcknowledged: acks != .none, quiet: quiet)
     }
 }

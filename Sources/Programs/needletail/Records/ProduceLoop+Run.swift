@@ -14,12 +14,24 @@ extension ProduceLoop {
             switch error {
             case .unreachable(let reason): throw Failure.unavailable(reason)
             case .unknownPartition(let partition):
-                complain("error: topic \(topic) has no partition \(partition)")
+                complain(
+                    "error: topic \(topic) \(partition == -1 && driver.machines[0].cluster.view.topics[topic]?.partitions.isEmpty != false ? "was deleted" : "has no partition \(partition)")"
+                )
                 driver.perform(0) { client, now in client.flush(at: now) }
                 throw ExitCode.failure
             }
         }
         try report(isAcknowledged: isAcknowledged, quiet: quiet)
+    }
+
+    static func explain(_ error: ClientError) -> String {
+        guard case .broker(let code, _) = error else { return error.description }
+        return switch code {
+        case .messageTooLarge:
+            "\(error); the record is too large: raise the topic's max.message.bytes, or use --compression"
+        case .invalidTimestamp: "\(error); correct the timestamp, or pass --ignore timestamp"
+        default: error.explained(needs: "write on the topic")
+        }
     }
 
     private func waitForTopic() throws {
@@ -56,21 +68,16 @@ extension ProduceLoop {
     }
 
     private func report(isAcknowledged: Bool, quiet: Bool) throws {
-        if let (place, error) = firstError {
-            complain("error: \(place): \(error.explained(needs: "write on the topic"))")
-        }
         let refusal = driver.refusal(driver.machines[0].cluster)
         if let refusal { complain("error: \(refusal)") }
-        if lines.badLines > 0 {
-            complain("error: \(count(lines.badLines, "line")) without the key separator")
-        }
-        let bad = failed + lines.badLines
+        if let failure = input.lines.failure { complain("error: \(failure)") }
+        let bad = failed + input.badLines
         if !quiet || bad > 0 {
             let (did, how) = isAcknowledged ? ("delivered", "") : ("sent", ", unacknowledged")
             let records = count(delivered, "record")
             complain("\(records) \(did) to \(topic) (\(deliveredBytes) bytes)\(how), \(bad) not \(did)")
         }
-        if bad > 0 || refusal != nil { throw ExitCode.failure }
+        if bad > 0 || refusal != nil || input.lines.failure != nil { throw ExitCode.failure }
         if driver.isInterrupted { throw ExitCode(130) }
     }
 }

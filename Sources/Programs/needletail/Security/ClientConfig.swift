@@ -2,34 +2,7 @@ import ArgumentParser
 import Authentication
 import Client
 import Server
-import Synchronization
 import TLS
-
-struct CommandConfigOption: ParsableArguments {
-    @Option(
-        help: ArgumentHelp(
-            "Java or librdkafka client properties, for TLS and credentials. (default: $NEEDLETAIL_COMMAND_CONFIG)",
-            valueName: "file"), completion: .file())
-    var commandConfig: String?
-
-    /// A command may open several sessions, and the file may be a pipe that can be read only once.
-    private static let loaded: Mutex<ClientConfig?> = Mutex(nil)
-
-    /// - Throws: `ExitCode` after the problem was printed.
-    func load() throws -> ClientConfig {
-        if let config = Self.loaded.withLock({ $0 }) { return config }
-        guard let path = commandConfig ?? environmentValue("NEEDLETAIL_COMMAND_CONFIG") else {
-            return ClientConfig()
-        }
-        do throws(SettingsProblem) {
-            let config = try ClientConfig.read(path)
-            Self.loaded.withLock { $0 = config }
-            return config
-        } catch {
-            throw Failure.failed("\(error)\(commandConfig == nil ? " (from NEEDLETAIL_COMMAND_CONFIG)" : "")")
-        }
-    }
-}
 
 /// How the commands connect and authenticate.
 struct ClientConfig: Sendable {
@@ -45,6 +18,8 @@ struct ClientConfig: Sendable {
     /// Nil if no connection that the file describes uses TLS.
     private(set) var tls: TLSContext?
     private(set) var zookeeperLogin: (user: String, password: String)?
+    /// Nil without a file.
+    private(set) var properties: ClientProperties?
     private var zookeeperUsesTLS: Bool = false
 
     init() {}
@@ -87,7 +62,8 @@ struct ClientConfig: Sendable {
         throw problems[0]
     }
 
-    private init(_ properties: ClientProperties) throws(SettingsProblem) {
+    init(_ properties: ClientProperties) throws(SettingsProblem) {
+        self.properties = properties
         try Self.checkNames(properties)
         clientID = properties["client.id"]
         if let clientID, clientID.utf8.count > Int16.max {
@@ -164,10 +140,6 @@ struct ClientConfig: Sendable {
             guard isKnown || prefixes.contains(where: canonical.hasPrefix) else { continue }
             if isKnown, canonical != entry.name {
                 throw properties.problem(entry.name, "write it as \(canonical)")
-            }
-            if properties["config.providers"] != nil, entry.value.contains("${") {
-                throw properties.problem(
-                    entry.name, "config.providers is not supported; write the value itself")
             }
             if isKnown || ClientCredentials.harmlessPrefixes.contains(where: canonical.hasPrefix) { continue }
             // After a missing separator, the end of the name is the start of the value.

@@ -15,11 +15,12 @@ struct TopicCommand: ParsableCommand {
               needletail topic alter orders --config cleanup.policy=compact
               needletail topic alter orders --partitions 12
               needletail topic reassign orders --replicas 2,3,4 --wait
+              needletail topic trim orders --before ago:7d --dry-run
               needletail topic delete orders
             """,
         subcommands: [
             TopicCreate.self, TopicList.self, TopicDescribe.self, TopicAlter.self, TopicDelete.self,
-            TopicReassign.self, TopicElect.self,
+            TopicTrim.self, TopicReassign.self, TopicElect.self,
         ])
 }
 

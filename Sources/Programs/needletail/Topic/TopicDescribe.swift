@@ -39,8 +39,7 @@ struct TopicDescribe: ParsableCommand {
                 complain("error: \(topicProblem(name, error, nil))")
             }
         }
-        let starts = try offsets(session, view, known, timestamp: -2)
-        let ends = try offsets(session, view, known, timestamp: -1)
+        let (starts, ends) = offsets(session, view, known)
         let configs = try configs(session, known)
         for name in known {
             let topic = view.topics[name]!
@@ -76,43 +75,24 @@ struct TopicDescribe: ParsableCommand {
         return result
     }
 
-    /// A partition whose leader does not answer has no entry.
+    /// A partition whose offsets are unavailable has no entries, and there is one warning per cause.
     private func offsets(
-        _ session: AdminSession, _ view: ClusterView, _ names: [String], timestamp: Int64
-    ) throws -> [TopicPartition: Int64] {
-        var byLeader: [BrokerID: [ListOffsetsRequest.ListOffsetsTopic]] = [:]
-        for name in names {
-            for (index, partition) in view.topics[name]!.partitions.enumerated()
-            where partition.leader != .none {
-                var topic = ListOffsetsRequest.ListOffsetsTopic()
-                topic.name = name
-                var place = ListOffsetsRequest.ListOffsetsPartition()
-                place.partitionIndex = Int32(index)
-                place.timestamp = timestamp
-                topic.partitions = [place]
-                if byLeader[partition.leader]?.last?.name == name {
-                    byLeader[partition.leader]![byLeader[partition.leader]!.count - 1].partitions.append(
-                        place)
-                } else {
-                    byLeader[partition.leader, default: []].append(topic)
-                }
-            }
+        _ session: AdminSession, _ view: ClusterView, _ names: [String]
+    ) -> (starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]) {
+        let places = names.flatMap { name in
+            view.topics[name]!.partitions.enumerated().filter { isShown($0.element) }.map { TopicPartition(topic: name, partition: Int32($0.offset)) }
         }
-        var found: [TopicPartition: Int64] = [:]
-        for leader in byLeader.keys.sorted() {
-            var request = ListOffsetsRequest()
-            request.replicaId = -1
-            request.topics = byLeader[leader]!
-            guard let response = session.callIfReachable(request, to: .broker(leader), versionMax: 7) else {
-                continue
-            }
-            for topic in response.topics {
-                for part in topic.partitions where part.errorCode == 0 {
-                    found[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = part.offset
-                }
-            }
+        let lookup = OffsetLookup(session)
+        let (starts, ends) = (lookup.offsets(at: -2, places), lookup.offsets(at: -1, places))
+        var missing: [String: [TopicPartition]] = [:]
+        for place in places {
+            if case .failure(let error) = starts[place]!.flatMap({ _ in ends[place]! }) { missing[error.explained(), default: []].append(place) }
         }
-        return found
+        for (cause, places) in missing.sorted(by: { $0.key < $1.key }) {
+            let others = places.count > 1 ? " and \(count(places.count - 1, "more partition"))" : ""
+            complain("warning: cannot get the offsets of \(places[0])\(others): \(cause)")
+        }
+        return (starts.compactMapValues { try? $0.get() }, ends.compactMapValues { try? $0.get() })
     }
 
     private func printText(

@@ -79,8 +79,8 @@ struct TopicElect: ParsableCommand {
         commandName: "elect", abstract: "Run a preferred or unclean leader election.",
         discussion: """
             Moves leadership back to each partition's preferred (first) replica, for example after a \
-            restart. Skips partitions whose preferred replica is not in the ISR. Exits with 1 if an election \
-            fails for any other reason, as when --unclean finds no running replica.
+            restart. Exits with 1 if an election fails, as when the preferred replica is not in the ISR or \
+            --unclean finds no running replica. The other partitions still get their new leaders.
 
             Examples:
               needletail topic elect
@@ -91,6 +91,7 @@ struct TopicElect: ParsableCommand {
     @Argument(help: "Names of the topics. (default: all)") var names: [String] = []
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Elect an out-of-sync replica for partitions without a leader. May lose committed records.") var unclean = false
+    @Flag(help: "Succeed even if a preferred replica is not in the ISR.") var skipUnavailable = false
 
     func run() throws {
         let session = try AdminSession(connection)
@@ -108,8 +109,10 @@ struct TopicElect: ParsableCommand {
             complain("\(topic)-\(answer.partitionId): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
         }
         print("elected a new leader for \(count(elected.count, "partition"))")
-        // Skipping a preferred replica that is out of sync is documented behavior, though Kafka's tool fails on it.
-        let expected: [ErrorCode] = [.none, .electionNotNeeded, .preferredLeaderNotAvailable]
-        if answers.contains(where: { !expected.contains(.of($0.1.errorCode)) }) { throw ExitCode.failure }
+        let expected: [ErrorCode] = [.none, .electionNotNeeded] + (skipUnavailable ? [.preferredLeaderNotAvailable] : [])
+        let failed = answers.count { !expected.contains(.of($0.1.errorCode)) }
+        if failed > 0 {
+            throw Failure.failed("the election failed for \(count(failed, "partition")); run 'needletail cluster status' to find replicas that are down or out of sync")
+        }
     }
 }

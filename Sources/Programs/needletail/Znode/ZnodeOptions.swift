@@ -10,10 +10,16 @@ struct ZnodeOptions: ParsableArguments {
     @Option(
         name: [.customShort("z"), .long],
         help: ArgumentHelp(
-            "Comma-separated servers, optionally followed by a chroot path.", valueName: "host:port"))
-    var zookeeper = "127.0.0.1:2181"
+            "Comma-separated servers, optionally followed by a chroot path. (default: those of the profile, or 127.0.0.1:2181)", valueName: "host:port"))
+    private var zookeeper: String?
 
-    @OptionGroup var config: CommandConfigOption
+    @OptionGroup private var source: CommandConfigOption
+
+    var config: CommandConfigOption { source.with(address: zookeeper) }
+
+    func servers() throws -> String { try zookeeper ?? config.profileAddress(.zookeeper) ?? "127.0.0.1:2181" }
+
+    func target() throws -> TargetCheck { TargetCheck(config, address: try servers()) }
 
     @Option(help: ArgumentHelp("Session timeout.", valueName: "ms"))
     var sessionTimeout: Int32 = 10_000
@@ -30,7 +36,7 @@ struct ZnodeOptions: ParsableArguments {
     var allowReadOnly = false
 
     func validate() throws {
-        if ZooKeeperAddress(zookeeper) == nil {
+        if let zookeeper, ZooKeeperAddress(zookeeper) == nil {
             throw ValidationError("'\(zookeeper)' is not host:port[,host:port...][/chroot].")
         }
         if sessionTimeout < 1 || requestTimeout < 1 {
@@ -40,8 +46,8 @@ struct ZnodeOptions: ParsableArguments {
 
     /// - Parameter index: of this client among those of the program, so that they do not all begin with one server.
     func settings(index: Int = 0) throws -> ZooKeeperClient.Settings {
-        // Checked by `validate`.
-        var settings = ZooKeeperClient.Settings(address: ZooKeeperAddress(zookeeper)!)
+        // Checked by `validate` or `profileAddress`.
+        var settings = ZooKeeperClient.Settings(address: ZooKeeperAddress(try servers())!)
         settings.sessionTimeoutMs = sessionTimeout
         settings.connectTimeoutMs = min(10_000, requestTimeout)
         settings.acceptsReadOnly = allowReadOnly

@@ -27,6 +27,7 @@ final class ZnodeSession {
     ///
     /// A read whose connection broke is asked again; what became of a write nobody can tell.
     func call(_ requests: [ZooKeeperRequest]) throws -> [ZooKeeperReply] {
+        try options.target().allow(requests.map(\.impact).max() ?? .readOnly)
         var answers = [ZooKeeperReply?](repeating: nil, count: requests.count)
         var first = 0  // All before it are answered.
         var limit = now().adding(milliseconds: options.requestTimeout)
@@ -89,11 +90,11 @@ final class ZnodeSession {
         }
         if !wasConnected { try driver.requireZooKeeperAccess() }
         if !wasConnected, let reason = driver.machines[0].unreachable {
-            throw Failure.unavailable("\(options.zookeeper): \(reason); check that the address is one of a running broker's zookeeper.listeners")
+            throw Failure.unavailable("\(try options.servers()): \(reason); check that the address is one of a running broker's zookeeper.listeners")
         }
         if now() >= limit {
             throw Failure.unavailable(
-                "no response from \(options.zookeeper) within \(options.requestTimeout) ms")
+                "no response from \(try options.servers()) within \(options.requestTimeout) ms")
         }
     }
 
@@ -121,5 +122,10 @@ extension ZooKeeperRequest {
             true
         default: false
         }
+    }
+
+    fileprivate var impact: Impact {
+        if case .create = self { return .change }
+        return isRead ? .readOnly : .destructive
     }
 }

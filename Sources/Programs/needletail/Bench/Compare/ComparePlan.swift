@@ -8,7 +8,8 @@ struct ComparePlan {
         ("--bootstrap", "--a and --b"), ("-b", "--a and --b"), ("--zookeeper", "--a and --b"),
         ("-z", "--a and --b"),
         ("--broker-pid", "--a-pid and --b-pid"), ("--json", "--json"),
-        ("--command-config", "--command-config"),
+        ("--command-config", "--command-config"), ("--bootstrap-server", "--a and --b"),
+        ("--profile", "--profile"),
     ]
 
     private let scenario: BenchScenario
@@ -66,7 +67,8 @@ struct ComparePlan {
     }
 
     private static func credentials(of side: CompareSide) -> [String] {
-        side.commandConfig.map { ["--command-config=\($0)"] } ?? []
+        side.commandConfig.map { ["--command-config=\($0)"] } ?? side.profile.map { ["--profile=\($0)"] }
+            ?? []
     }
 
     private func parse(_ arguments: [String]) throws -> any ParsableCommand {

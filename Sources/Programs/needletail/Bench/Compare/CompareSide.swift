@@ -12,6 +12,8 @@ struct CompareSide {
     let pids: [Int32]
     let topicConfigs: [String]
     let commandConfig: String?
+    /// Supplies the TLS settings and credentials if there is no `commandConfig`.
+    let profile: String?
 
     var title: String { "\(name) (\(address))" }
 
@@ -77,7 +79,7 @@ struct CompareSideOptions: ParsableArguments {
             CompareSide(
                 letter: ["a", "b"][index], name: nameList[index], address: address, pids: pids,
                 topicConfigs: configs.map { "\($0.name)=\($0.value)" },
-                commandConfig: file ?? config.commandConfig)
+                commandConfig: file ?? config.commandConfig, profile: config.profile)
         }
         let first = side(0, a, aPid, aTopicConfig, aCommandConfig)
         guard let b else { return [first] }

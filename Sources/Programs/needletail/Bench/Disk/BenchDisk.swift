@@ -32,7 +32,11 @@ struct BenchDisk: ParsableCommand {
 
     func run() throws {
         // The files have no names, so there is nothing to clean up.
-        signal(SIGINT) { _ in _exit(130) }
+        signal(SIGINT) { _ in
+            let message: StaticString = "interrupted; the tests are incomplete, so there is no result\n"
+            _ = write(STDERR_FILENO, message.utf8Start, message.utf8CodeUnitCount)
+            _exit(130)
+        }
         let report: DiskReport
         do { report = try measure() } catch { throw Failure.failed("\(error)") }
         let options: Described = [

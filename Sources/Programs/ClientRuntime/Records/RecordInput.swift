@@ -1,0 +1,55 @@
+package import Client
+import Vocabulary
+
+/// The records on standard input. Lines that are not records are reported by number and skipped.
+package struct RecordInput {
+    package private(set) var lines: LineReader
+    package private(set) var badLines = 0
+    private let parser: any RecordParser
+    private let headers: [RecordToSend.Header]
+    /// Replaces each record's own partition.
+    let partition: Int32?
+    private var reportedErrors = 0
+
+    private static let reportedErrorsMax = 20
+
+    /// - Parameter headers: added after each record's own.
+    package init(
+        lines: LineReader, parser: any RecordParser, headers: [RecordToSend.Header], partition: Int32?
+    ) {
+        self.lines = lines
+        self.parser = parser
+        self.headers = headers
+        self.partition = partition
+    }
+
+    mutating func fill() { lines.fill() }
+
+    /// The record of the next complete line, whose number is then `lines.number`.
+    mutating func next(at time: Timestamp) -> RecordToSend? {
+        while true {
+            do throws(LineProblem) {
+                guard let line = try lines.next() else { return nil }
+                guard var record = try parser.record(from: line, at: time) else { continue }
+                record.headers = record.headers.isEmpty ? headers : record.headers + headers
+                record.partition = partition ?? record.partition
+                return record
+            } catch {
+                rejectLine(error.message)
+            }
+        }
+    }
+
+    /// Counts the last line as bad.
+    mutating func rejectLine(_ reason: String) {
+        badLines += 1
+        report("line \(lines.number): \(reason)")
+    }
+
+    /// Prints only the first errors, because a wrong option makes one of every line.
+    mutating func report(_ error: String) {
+        reportedErrors += 1
+        if reportedErrors <= Self.reportedErrorsMax { complain("error: \(error)") }
+        if reportedErrors == Self.reportedErrorsMax + 1 { complain("further errors are only counted") }
+    }
+}
