@@ -1,11 +1,12 @@
 import Loops
+import Messages
 import Metadata
 import Requests
 import Upkeep
 import Vocabulary
 
 /// The resources of one AlterConfigs or IncrementalAlterConfigs request: those that go to the controller, and
-/// those that are rejected at once.
+/// those that are applied or rejected at once.
 final class ConfigChanges {
     struct Key: Hashable {
         let type: Int8
@@ -19,13 +20,12 @@ final class ConfigChanges {
 
     typealias Result = (key: Key, error: MetadataError?)
 
-    private static let logLevels: [String] = ["DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"]
-
     private unowned let loop: ControlEnvironment
     private unowned let controller: ControllerClient
     /// Each with the names of the configurations that get a value.
     private var accepted: [(resource: ConfigResource, names: [String])] = []
-    private var rejected: [Result] = []
+    /// The results that are known without the controller.
+    private var completed: [Result] = []
     private var rejectedKeys: Set<Key> = []
 
     init(loop: ControlEnvironment, controller: ControllerClient) {
@@ -35,7 +35,7 @@ final class ConfigChanges {
 
     /// A resource is rejected once, however often the request names it.
     func reject(_ key: Key, _ code: ErrorCode, _ message: String) {
-        if rejectedKeys.insert(key).inserted { rejected.append((key, MetadataError(code, message))) }
+        if rejectedKeys.insert(key).inserted { completed.append((key, MetadataError(code, message))) }
     }
 
     /// A value that is too long is not even sent to the controller.
@@ -54,31 +54,32 @@ final class ConfigChanges {
         return accepted.last?.resource
     }
 
-    /// The log level is fixed at the start, unlike in Kafka (KIP-412).
-    func rejectLogLevels(_ key: Key, _ levels: [(logger: String, level: String?)]) {
-        guard checkIsThisBroker(key) else { return }
-        for (logger, level) in levels {
-            if logger != "root" { return reject(key, .invalidConfig, "Logger \(logger) does not exist!") }
-            guard let level, !Self.logLevels.contains(level) else { continue }
-            return reject(
-                key, .invalidConfig,
-                "Cannot set the log level of \(logger) to \(level) as it is not a supported log level. "
-                    + "Valid log levels are \(Self.logLevels.joined(separator: ", "))")
+    /// Takes effect at once and needs no controller, so it also works without a quorum.
+    func alterLogger(
+        _ key: Key, _ configs: [IncrementalAlterConfigsRequest.AlterableConfig], isValidation: Bool
+    ) {
+        guard !rejectedKeys.contains(key), checkIsThisBroker(key) else { return }
+        do throws(MetadataError) {
+            if let level = try LogLevelChange(configs).level, !isValidation {
+                loop.broker.rootLogger.set(level)
+            }
+            completed.append((key, nil))
+        } catch {
+            reject(key, error.code, error.message)
         }
-        reject(key, .invalidRequest, "Log levels cannot be changed while the broker runs.")
     }
 
     /// - Parameter command: must cover exactly the accepted resources.
     func submit(_ command: MetadataCommand, isValidation: Bool, completion: @escaping ([Result]) -> Void) {
-        if accepted.isEmpty { return completion(rejected) }
+        if accepted.isEmpty { return completion(completed) }
         controller.submit(command) { [self] outcome in
             guard case .done(.configsAltered(let results)) = outcome else {
-                return completion(rejected + accepted.map { (Key($0.resource), outcome.failure) })
+                return completion(completed + accepted.map { (Key($0.resource), outcome.failure) })
             }
             let stored = Set(results.filter { $0.error == nil && !isValidation }.map { Key($0.resource) })
             for (resource, names) in accepted where resource.kind == .broker && stored.contains(Key(resource))
             { warnIfStatic(names) }
-            completion(rejected + results.map { (Key($0.resource), $0.error) })
+            completion(completed + results.map { (Key($0.resource), $0.error) })
         }
     }
 
@@ -124,6 +125,9 @@ extension ConfigChanges {
         let changes = values.map { operation, name, value in
             if operation == .delete { return "delete \(name)" }
             let verb = isReplacement ? "" : operation.map { "\($0) " } ?? "unknown operation "
+            if Key(type: type, name: "").isLogger, let level = value.flatMap(RootLogger.Level.init) {
+                return "\(verb)\(name)=\(level.rawValue)"
+            }
             return verb + assignment(name, value, in: catalogue)
         }
         return AdminChange(

@@ -42,6 +42,13 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
     ) {
         let changes = ConfigChanges(loop: loop, controller: controller)
         var alterations: [ConfigAlteration] = []
+        var loggers: Set<ConfigChanges.Key> = []
+        for resource in request.resources {
+            let key = ConfigChanges.Key(type: resource.resourceType, name: resource.resourceName)
+            if key.isLogger, !loggers.insert(key).inserted {
+                changes.reject(key, .invalidRequest, "Each resource must appear at most once.")
+            }
+        }
         for resource in request.resources {
             let key = ConfigChanges.Key(type: resource.resourceType, name: resource.resourceName)
             if let unknown = resource.configs.first(where: {
@@ -51,7 +58,7 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
                 continue
             }
             if key.isLogger {
-                changes.rejectLogLevels(key, resource.configs.map { ($0.name, $0.value) })
+                changes.alterLogger(key, resource.configs, isValidation: request.validateOnly)
                 continue
             }
             let operations = resource.configs.map {

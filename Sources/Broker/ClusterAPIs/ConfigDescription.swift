@@ -39,12 +39,14 @@ final class ConfigDescription {
     typealias Described = DescribeConfigsResponse.DescribeConfigsResourceResult
 
     private let view: ClusterView
+    private let logLevel: RootLogger.Level
     private let configs: EffectiveConfigs
     private let request: DescribeConfigsRequest
     private var common = [ConfigResource.Kind: [Described]]()
     private lazy var topics = TopicConfigAnswers(configs) { [request] in Self.described($0, $0.value, request) }
 
-    init(_ view: ClusterView, _ request: DescribeConfigsRequest) {
+    init(_ view: ClusterView, logLevel: RootLogger.Level, _ request: DescribeConfigsRequest) {
+        self.logLevel = logLevel
         self.view = view
         configs = view.configs
         self.request = request
@@ -119,12 +121,10 @@ final class ConfigDescription {
         }
     }
 
-    /// There is one level for all of the broker's log; it is set where the broker is started.
     private var rootLogger: Described {
         var root = Described()
-        root.name = "root"
-        root.value = (view.config.properties["log.level"] ?? "info").uppercased()
-        root.readOnly = true
+        root.name = RootLogger.name
+        root.value = logLevel.rawValue
         root.configSource = 6  // DYNAMIC_BROKER_LOGGER_CONFIG
         root.configType = ConfigType.string.rawValue
         return root

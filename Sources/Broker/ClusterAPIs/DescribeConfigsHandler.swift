@@ -38,7 +38,8 @@ package final class DescribeConfigsHandler: APIHandler {
     }
 
     package func handle(_ request: DescribeConfigsRequest, _ reply: Reply<DescribeConfigsResponse>) {
-        let description = ConfigDescription(loop.view(for: reply.context), request)
+        let description = ConfigDescription(
+            loop.view(for: reply.context), logLevel: loop.broker.rootLogger.level, request)
         var response = DescribeConfigsResponse()
         response.results = DescribedResource.all(in: request).map { description.describe($0) }
         reply.send(response)

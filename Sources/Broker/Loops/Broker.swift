@@ -14,6 +14,7 @@ package final class Broker: Sendable {
     package let disks: [BrokerDisk]
     package let topology: SharedTopology
     package let metrics: Metrics
+    package let rootLogger = RootLogger()
     /// Limited per broker, and shared by the coordinator shards of all loops.
     package let offsetMemory = CoordinatorMemory()
     package let transactionMemory = CoordinatorMemory()

@@ -1,4 +1,5 @@
 import Glibc
+import Synchronization
 import Vocabulary
 
 /// A line that is safe to print. Every initializer escapes, and the functions that print take nothing else
@@ -45,9 +46,26 @@ package func printEscaped(_ items: [Any], separator: String, terminator: String)
 /// A line on standard error.
 package func complain(_ line: String) { writeLine(line, to: STDERR_FILENO) }
 
+private let errorFormatter = Mutex<(@Sendable (String) -> String)?>(nil)
+
+/// Makes `writeLine` format what goes to standard error, for commands whose standard error is a structured log.
+/// - Parameter formatter: receives a line, and must return it escaped.
+package func formatStandardError(with formatter: @escaping @Sendable (String) -> String) {
+    errorFormatter.withLock { $0 = formatter }
+}
+
 /// Unbuffered, unlike `print`.
-package func writeLine(_ line: String, to descriptor: Int32) { writeLine(TerminalLine(line), to: descriptor) }
+package func writeLine(_ line: String, to descriptor: Int32) {
+    writeAll(descriptor, Array(((formatted(line, for: descriptor) ?? TerminalLine(line).text) + "\n").utf8))
+}
 
 package func writeLine(_ line: TerminalLine, to descriptor: Int32) {
-    writeAll(descriptor, Array((line.text + "\n").utf8))
+    writeAll(descriptor, Array(((formatted(line.text, for: descriptor) ?? line.text) + "\n").utf8))
+}
+
+/// For a line that already has the format of the log.
+package func writeLogLine(_ line: TerminalLine) { writeAll(STDERR_FILENO, Array((line.text + "\n").utf8)) }
+
+private func formatted(_ line: String, for descriptor: Int32) -> String? {
+    descriptor == STDERR_FILENO ? errorFormatter.withLock { $0 }?(line) : nil
 }

@@ -1,4 +1,3 @@
-import ArgumentParser
 import ClientRuntime
 import Glibc
 import Host
@@ -9,30 +8,14 @@ import Server
 import Synchronization
 import Vocabulary
 
-struct LoggingOptions: ParsableArguments {
-    @Option(name: .long, help: "Minimum level of log messages.")
-    var logLevel: LogLevel = .info
-}
-
-enum LogLevel: String, ExpressibleByArgument, CaseIterable {
-    case trace, debug, info, notice, warning, error, critical
-
-    /// Also accepts the names that log lines show.
-    init?(argument: String) {
-        let name = argument.lowercased()
-        self.init(rawValue: ["note": "notice", "warn": "warning", "crit": "critical"][name] ?? name)
-    }
-
-    var level: Logger.Level { Logger.Level(rawValue: rawValue)! }
-}
-
 /// Runs a broker until it is told to stop.
 func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Bool = false) -> Never {
     let signals = StopSignals()  // Before any other thread starts.
-    let sink = LogSink()
-    let level = options.logLevel.level
-    let audit = openAuditLog(properties)
-    let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, level: level, audit: audit) }
+    let sink = LogSink(format: options.format)
+    let threshold = LogThreshold(options.logLevel.level, reportingTo: sink)
+    let audit = openAuditLog(properties, format: options.format)
+    let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, threshold: threshold, audit: audit)
+    }
     let running = Mutex<Node?>(nil)
     let code = Atomic(EXIT_SUCCESS)
     let service = ServiceNotifier(logger: logger)
@@ -41,12 +24,14 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     let starter = HostThread("starter") {
         do throws(SettingsProblems) {
             let node = try Node(try readSettings(properties, logger), logger: logger, mayMove: mayMove)
+            threshold.attach(to: node.broker.rootLogger)
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }
             writeLine(node.readyLine, to: STDOUT_FILENO)
             service?.ready(status: node.readyLine)
             guard let why = node.waitForFailure() else { return }
             service?.stopping(status: "Failed: \(why)")
+            sink.flush()
             writeLine("needletail: \(why)", to: STDERR_FILENO)
             code.store(EXIT_FAILURE, ordering: .relaxed)
             kill(getpid(), SIGTERM)
@@ -77,9 +62,9 @@ private func startStatus(of node: Node?) -> String {
         ? "Catching up with the metadata log." : "Recovering logs and joining the cluster."
 }
 
-private func openAuditLog(_ properties: Properties) -> LogSink? {
+private func openAuditLog(_ properties: Properties, format: LogFormat) -> LogSink? {
     guard let path = properties["audit.log.file"], !path.isEmpty else { return nil }
-    if let sink = LogSink.appending(to: path) { return sink }
+    if let sink = LogSink.appending(to: path, format: format) { return sink }
     _ = failure(
         "audit.log.file: cannot open \(path): \(String(cString: strerror(errno))); create its directory or choose another file"
     )

@@ -120,17 +120,6 @@ struct AdminEdgeTests {
         #expect(configs.map(\.configSource) == [4, 5])
     }
 
-    @Test(arguments: [
-        ("root", "LOUD", ErrorCode.invalidConfig), ("root", "DEBUG", .invalidRequest), ("other", "DEBUG", .invalidConfig),
-    ])
-    func `log levels cannot be changed, and unknown ones are told apart`(
-        logger: String, level: String, code: ErrorCode
-    ) throws {
-        let harness = try BrokerHarness()
-        #expect(try harness.alter(8, "1", [(logger, 0, level)]).errorCode == code.rawValue)
-        #expect(try harness.alter(8, "2", [(logger, 0, level)]).errorCode == ErrorCode.invalidRequest.rawValue)
-    }
-
     @Test(arguments: DescribeQuorumRequest.validVersions)
     func `the quorum is described in every version`(version: Int16) throws {
         let harness = try BrokerHarness()

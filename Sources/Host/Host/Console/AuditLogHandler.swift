@@ -8,15 +8,17 @@ package struct AuditLogHandler: LogHandler {
     package var metadata: Logger.Metadata = [:]
     private var main: LineLogHandler
     private let audit: LineLogHandler
+    private let threshold: LogThreshold
 
-    package init(_ sink: LogSink, level: Logger.Level, audit auditSink: LogSink?) {
-        main = LineLogHandler(sink, level: level)
+    package init(_ sink: LogSink, threshold: LogThreshold, audit auditSink: LogSink?) {
+        self.threshold = threshold
+        main = LineLogHandler(sink, level: .trace)
         audit = LineLogHandler(auditSink ?? sink, level: .info)
     }
 
     package var logLevel: Logger.Level {
-        get { min(main.logLevel, .info) }
-        set { main.logLevel = newValue }
+        get { min(threshold.level, .info) }
+        set { threshold.change(to: newValue) }
     }
 
     package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
@@ -27,7 +29,7 @@ package struct AuditLogHandler: LogHandler {
     package func log(event: LogEvent) {
         if event.metadata?[AuditEvent.field] != nil {
             audit.log(event: event)
-        } else if event.level >= main.logLevel {
+        } else if event.level >= threshold.level {
             main.log(event: event)
         }
     }
@@ -37,7 +39,7 @@ extension LogSink {
     /// Appends to a file that only the owner can read. If the file is renamed or deleted, a new one replaces it
     /// within a second.
     /// - Returns: nil if it cannot be opened; `errno` has the reason.
-    package static func appending(to path: String) -> LogSink? {
+    package static func appending(to path: String, format: LogFormat) -> LogSink? {
         @Sendable func openFile() -> Int32 { open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0o600) }
         let descriptor = openFile()
         guard descriptor >= 0 else { return nil }
@@ -53,6 +55,6 @@ extension LogSink {
                 close(replacement)
             }
         }.detach()
-        return LogSink(descriptor: descriptor)
+        return LogSink(descriptor: descriptor, format: format)
     }
 }

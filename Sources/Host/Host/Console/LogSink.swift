@@ -1,4 +1,3 @@
-import CLinux
 import Glibc
 package import Logging
 import Platform
@@ -15,10 +14,18 @@ package final class LogSink: Sendable {
     }
 
     private let descriptor: Int32
+    private let format: LogFormat
     private let state = Monitor(State())
     private static var waitingMax: Int { 1 << 20 }
 
-    package init(descriptor: Int32 = STDERR_FILENO) { self.descriptor = descriptor }
+    package init(descriptor: Int32 = STDERR_FILENO, format: LogFormat = .text) {
+        self.descriptor = descriptor
+        self.format = format
+    }
+
+    package func write(_ level: Logger.Level, _ message: String, _ fields: Logger.Metadata) {
+        write(format.line(level, message, fields) + "\n")
+    }
 
     package func write(_ line: String) {
         let startsThread = state.withLock { state in
@@ -47,8 +54,7 @@ package final class LogSink: Sendable {
                 var bytes: [UInt8] = []
                 swap(&bytes, &state.waiting)
                 if state.dropped > 0 {
-                    bytes += Array(
-                        "... \(state.dropped) lines dropped: standard error is not read fast enough\n".utf8)
+                    bytes += (gapLine(dropped: state.dropped) + "\n").utf8
                     state.dropped = 0
                 }
                 state.isWriting = true
@@ -58,6 +64,11 @@ package final class LogSink: Sendable {
             state.withLock { $0.isWriting = false }
             state.wakeAll()
         }
+    }
+
+    private func gapLine(dropped count: Int) -> String {
+        if format == .text { return "... \(count) lines dropped: standard error is not read fast enough" }
+        return format.line(.warning, "Dropped log lines; the log is not read fast enough.", ["lines": "\(count)"])
     }
 
     private func writeAll(_ bytes: [UInt8]) {
@@ -78,8 +89,7 @@ package final class LogSink: Sendable {
     }
 }
 
-/// swift-log's handler: one line an event, `2026-11-22T10:00:00.123Z INFO  Listening. listener=PLAINTEXT
-/// port=9092`.
+/// swift-log's handler: one line per event, in the sink's format.
 package struct LineLogHandler: LogHandler {
     package var logLevel: Logger.Level
     package var metadata: Logger.Metadata = [:]
@@ -96,35 +106,6 @@ package struct LineLogHandler: LogHandler {
     }
 
     package func log(event: LogEvent) {
-        var line = Self.time(SystemClock.timestamp())
-        line += " \(Self.padded(event.level)) "
-        line += Escape.terminal(event.message.description)
-        var all = metadata
-        if let own = event.metadata { all.merge(own) { $1 } }
-        for key in all.keys.sorted() {
-            line += " \(key)="
-            line += Escape.logValue("\(all[key]!)")
-        }
-        line += "\n"
-        sink.write(line)
-    }
-
-    private static func padded(_ level: Logger.Level) -> String {
-        switch level {
-        case .trace: "TRACE"
-        case .debug: "DEBUG"
-        case .info: "INFO "
-        case .notice: "NOTE "
-        case .warning: "WARN "
-        case .error: "ERROR"
-        case .critical: "CRIT "
-        }
-    }
-
-    static func time(_ timestamp: Timestamp) -> String {
-        withUnsafeTemporaryAllocation(of: CChar.self, capacity: 32) { text in
-            nt_format_time(timestamp.milliseconds, text.baseAddress)
-            return String(cString: text.baseAddress!)
-        }
+        sink.write(event.level, event.message.description, metadata.merging(event.metadata ?? [:]) { $1 })
     }
 }

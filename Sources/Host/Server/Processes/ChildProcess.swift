@@ -71,8 +71,8 @@ final class LinePipe {
     /// The other end is closed, and all is read.
     private(set) var isAtEnd = false
     private var rest: [UInt8] = []
-    /// A line that grows longer than that is given in pieces.
-    private static let lineBytesMax = 64 << 10
+    /// A line that grows longer than that is given in pieces. No log line is, so JSON stays whole.
+    private static let lineBytesMax = 1 << 20
 
     init(_ descriptor: Int32) { self.descriptor = descriptor }
 

@@ -2,6 +2,8 @@ import ArgumentParser
 import CLinux
 import ClientRuntime
 import Glibc
+import Host
+import Logging
 import Server
 
 /// `needletail dev --brokers N`: N brokers on this machine, each a process of its own with a configuration file that is
@@ -49,7 +51,7 @@ struct DevCluster {
             programs: ids.map { id in
                 Supervisor.Program(
                     name: "broker \(id)",
-                    arguments: ["start", file(id), "--log-level", logging.logLevel.rawValue])
+                    arguments: ["start", file(id), "--log-level", logging.logLevel.rawValue, "--log-format", logging.format.rawValue])
             },
             restarts: restarts, isReadyLine: { $0.hasPrefix(Self.readyPrefix) },
             report: { event in
@@ -60,7 +62,9 @@ struct DevCluster {
                     guard ready.count == count else { return }
                     for line in instructions { writeLine(line, to: STDOUT_FILENO) }
                     instructions = []
-                case .errors(let line, let index): writeLine(TerminalLine(relaying: "[\(index + 1)] \(line)"), to: STDERR_FILENO)
+                case .errors(let line, let index): writeLogLine(TerminalLine(relaying: logging.format.relayed(line, fromBroker: index + 1)))
+                case .note(let line) where logging.format == .json:
+                    writeLogLine(TerminalLine(relaying: logging.format.line(.warning, line)))
                 case .note(let line): writeLine("needletail: \(line)", to: STDERR_FILENO)
                 }
             })
