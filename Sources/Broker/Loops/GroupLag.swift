@@ -1,17 +1,18 @@
 package import Vocabulary
 
-/// How far a group of consumers is behind in a partition.
+/// The lag of a consumer group in one partition.
 package struct GroupLag: Sendable, Equatable {
     package let group: String
     package let topic: String
     package let partition: Int32
-    package let committed: Offset
-    /// Committed records that it has not read.
+    /// Nil if the group has no committed offset, so that the whole log is unread.
+    package let committed: Offset?
+    /// The unread records below the high watermark.
     package var records: Int64
-    /// When the first of them was written; nil: there are none, or nobody could say.
+    /// When the first of them was written; nil if there are none, or if it is unknown.
     package var nextRecord: Timestamp?
 
-    package init(group: String, topic: String, partition: Int32, committed: Offset, records: Int64 = 0, nextRecord: Timestamp? = nil) {
+    package init(group: String, topic: String, partition: Int32, committed: Offset?, records: Int64 = 0, nextRecord: Timestamp? = nil) {
         (self.group, self.topic, self.partition) = (group, topic, partition)
         (self.committed, self.records, self.nextRecord) = (committed, records, nextRecord)
     }

@@ -1,7 +1,7 @@
 import HashTreeCollections
 package import Messages
 import Metadata
-package import Vocabulary
+import Vocabulary
 
 /// What operators ask.
 extension GroupShard {
@@ -37,18 +37,4 @@ extension GroupShard {
 
     /// Why a group was rebalanced lately, the first one first.
     package func rebalances(of id: String) -> [Rebalance] { desk.history[id] ?? [] }
-
-    /// What groups have committed, of topics that there are.
-    package func committed(atMost countMax: Int) -> [(group: String, topic: String, partition: Int32, offset: Offset)] {
-        var found: [(group: String, topic: String, partition: Int32, offset: Offset)] = []
-        for (group, topics) in offsets.committed {
-            for (topic, partitions) in topics where image.topicIDs[topic] != nil {
-                for (partition, offset) in partitions {
-                    if found.count == countMax { return found }
-                    found.append((group.text, topic.text, partition, Offset(offset.offset)))
-                }
-            }
-        }
-        return found.sorted { ($0.group.exact, $0.topic, $0.partition) < ($1.group.exact, $1.topic, $1.partition) }
-    }
 }

@@ -35,6 +35,8 @@ package final class ListOffsetsHandler: APIHandler {
             if request.replicaId == debugReplicaID, router.denial(of: .clusterAction) != nil {
                 return .denied(ErrorCode.topicAuthorizationFailed.rawValue)
             }
+            // Group coordinators measure lag with this request.
+            if router.hasAuthorizer, router.permissions.isFromBroker { return nil }
             return router.denial(of: Access(.describe, topic: topic.name))
         } destination: { topic, partition in
             let index = partition.partitionIndex
