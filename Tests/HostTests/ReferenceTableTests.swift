@@ -62,7 +62,12 @@ struct ReferenceTableTests {
         metrics.publish(
             groupLags: [GroupLag(group: "g", topic: "t", partition: 0, committed: 0)], of: LoopID(0))
         var process = ProcessNumbers()
-        process.disks = [ProcessNumbers.Disk(name: "d", isOnline: true, availableBytes: 0)]
+        var quorum = QuorumGauges()
+        quorum.voters = [.init(id: BrokerID(1), lagRecords: 0, lagNanoseconds: 0, sinceContactNanoseconds: 0)]
+        metrics.publish(quorum)
+        process.disks = [.init(name: "d", isOnline: true, availableBytes: 0, journalSyncs: .init())]
+        process.topicTraffic = [TrafficSeries(label: "t", totals: .init())]
+        process.clientTraffic = [TrafficSeries(label: "c", totals: .init())]
         process.transport.tls["SSL"] = ListenerTLS.Numbers(expiresAtMs: 1)
         process.transport.rates = ConnectionRates.Numbers(
             pausedMsByListener: ["SSL": 1], rejectedByAddress: ["a": 1])

@@ -16,6 +16,7 @@ package final class QuorumLoop {
     private let turn: LoopTurn
     private let handlers: LocalHandlers
     private let settings: ZooKeeperSettings
+    private var reporter: QuorumReporter
     private var nextConnectionID: UInt64 = 0
     private var isStopped = false
 
@@ -24,6 +25,7 @@ package final class QuorumLoop {
         var chance = SeededGenerator(seed: seed)
         turn = LoopTurn(now: now)
         settings = broker.config.zookeeper
+        reporter = QuorumReporter(metrics: broker.metrics)
         member = try QuorumMember.start(broker, directory, seed: chance.next(), turn: turn)
         znodes = ZnodeServer(member, broker: broker, turn: turn)
         handlers = APITable.handlers(for: member, turn: turn)
@@ -123,6 +125,7 @@ package final class QuorumLoop {
         settle()
         member.endTurn()
         settle()
+        reporter.report(member, now: now.instant)
         if isBusy || areAnswersLeft { return now.instant }
         return [member.nextWake, znodes.nextWake].compactMap { $0 }.min()
     }

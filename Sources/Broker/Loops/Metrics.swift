@@ -35,6 +35,7 @@ package struct LoopCounters: Sendable {
     /// Transactions whose end was decided here.
     package var transactionsCommitted: UInt64 = 0
     package var transactionsAborted: UInt64 = 0
+    package var transactionsTimedOut: UInt64 = 0
     /// Requests, or parts of them, that other brokers were asked in a client's place, and those that they have not answered.
     package var forwardedRequests: UInt64 = 0
     package var forwardingErrors: UInt64 = 0
@@ -55,6 +56,7 @@ package struct LoopCounters: Sendable {
     /// How often anything was counted that a scrape should not miss.
     package var changes: UInt64 {
         requestCount &+ copiedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
+            &+ transactionsTimedOut
     }
     private var requestCount: UInt64 = 0
 
@@ -165,6 +167,10 @@ package final class Metrics: Sendable {
     private let coordinatorCounters = Mutex<[Int: CoordinatorCounters]>([:])
     private let lags = Mutex<[Int: [GroupLag]]>([:])
     private let offsetMemory: CoordinatorMemory
+    private let quorumGauges = Mutex(QuorumGauges())
+
+    package let topicTraffic = TopicTraffic()
+    package let clientTraffic = ClientTraffic()
 
     /// More series would overwhelm a scraper.
     package static let groupLagsMax = 10_000
@@ -173,6 +179,7 @@ package final class Metrics: Sendable {
 
     package func publish(_ counters: LoopCounters, of loop: LoopID) { loops.withLock { $0[loop.index] = counters } }
     package func publish(_ counters: ControlCounters) { controlCounters.withLock { $0 = counters } }
+    package func publish(_ gauges: QuorumGauges) { quorumGauges.withLock { $0 = gauges } }
     package func publish(groupLags: [GroupLag], of loop: LoopID) { lags.withLock { $0[loop.index] = groupLags } }
     package func updateCoordinators(of loop: LoopID, _ body: (inout CoordinatorCounters) -> Void) {
         coordinatorCounters.withLock { body(&$0[loop.index, default: CoordinatorCounters()]) }
@@ -196,7 +203,9 @@ package final class Metrics: Sendable {
     /// Of the groups that this broker coordinates, some seconds old.
     package var groupLags: [GroupLag] {
         let byLoop = lags.withLock { $0 }
-        return Array(byLoop.keys.sorted().flatMap { byLoop[$0]! }.prefix(Self.groupLagsMax))
+        let all = byLoop.keys.sorted().flatMap { byLoop[$0]! }
+        return Array((all.filter { $0.committed != nil } + all.filter { $0.committed == nil }).prefix(Self.groupLagsMax))
     }
+    package var quorum: QuorumGauges { quorumGauges.withLock { $0 } }
     package var sync: SyncCounters { syncCounters.withLock { $0 } }
 }

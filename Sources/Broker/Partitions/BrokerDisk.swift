@@ -17,6 +17,7 @@ package final class BrokerDisk: Sendable {
     package let changes = ChangeList()
     /// What makes appends durable; nil: each partition's files are synced.
     package let journal: Journal?
+    package let journalSyncs = JournalSyncTimes()
     /// Its partitions whose files must be synced before the journal may let go of what it has.
     package let unsettled = ChangeList()
     /// The control loop waits for syncs of these, whoever asked for them.

@@ -22,6 +22,7 @@ package final class Partition: Sendable {
     let isUnsettled = Atomic(false)
     /// The data loop that was last told to fetch it, or -1.
     let fetcherIndex = Atomic<Int8>(-1)
+    let topicTraffic = AtomicLazyReference<TrafficCounters>()
 
     /// A replica that has no part yet: `become` gives it one.
     ///

@@ -81,7 +81,12 @@ extension SyncOwner {
     }
 
     package func begins() { measured?.syncBegins() }
-    package func took(_ nanoseconds: Int64) { measured?.synced(within: nanoseconds) }
+
+    /// - Parameter inPool: whether the sync pool did the work, and not io_uring.
+    package func took(_ nanoseconds: Int64, inPool: Bool = false) {
+        measured?.synced(within: nanoseconds)
+        if case .journal(let disk, _) = self { disk.journalSyncs.record(nanoseconds: nanoseconds, inPool: inPool) }
+    }
 }
 
 package struct SyncOutcome: Sendable {

@@ -164,11 +164,24 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         let (commits, aborts) = machine.takeDecided()
         loop.counters.transactionsCommitted += commits
         loop.counters.transactionsAborted += aborts
-        let endings = machine.takeEndings()
+        let (endings, timedOut) = (machine.takeEndings(), machine.takeTimedOut())
         if endings.isEmpty { return }
         runtime.afterCommit(of: shard.wholeState) { [unowned self] error in
-            if error == nil { markers.send(endings, of: shard) }
+            guard error == nil else { return }
+            for (id, transaction) in timedOut { logTimeout(of: id, transaction) }
+            markers.send(endings, of: shard)
         }
+    }
+
+    private func logTimeout(of id: String, _ transaction: Transaction) {
+        loop.counters.transactionsTimedOut += 1
+        loop.turn.log(
+            .info, "Aborted a transaction that exceeded its producer's transaction.timeout.ms.",
+            [
+                ("transactional.id", id), ("producer.id", "\(transaction.producerID)"),
+                ("producer.epoch", "\(transaction.epoch)"), ("timeout.ms", "\(transaction.timeoutMs)"),
+                ("partitions", "\(transaction.partitions.values.reduce(0) { $0 + $1.count })"),
+            ])
     }
 
     private func complete(_ request: Pending, _ response: TransactionResponse, _ shard: Shard) {

@@ -101,6 +101,7 @@ extension TransactionShard {
 
     func abortLate(_ id: String) {
         guard var late = transactions[id], late.state == .ongoing else { return }
+        timedOut.append((id, late))
         abort(&late, id)
     }
 

@@ -42,6 +42,7 @@ package final class TransactionShard: CoordinatorMachine {
     private var answers: [CoordinatorAnswer<TransactionResponse>] = []
     private var endings: [TransactionEnding] = []
     private var decided: (commits: UInt64, aborts: UInt64) = (0, 0)
+    var timedOut: [(id: String, transaction: Transaction)] = []
     private let memory: MemoryShare
     /// What all ids of a broker may take.
     private static let bytesMax = 256 << 20
@@ -74,6 +75,9 @@ package final class TransactionShard: CoordinatorMachine {
         defer { decided = (0, 0) }
         return decided
     }
+
+    /// The transactions aborted for their timeout since the last call, as they were before the abort.
+    package func takeTimedOut() -> [(id: String, transaction: Transaction)] { exchange(&timedOut, with: []) }
 
     package func turn(to now: Moment) { self.now = now }
     package func configure(_ settings: TransactionSettings) { self.settings = settings }

@@ -45,11 +45,13 @@ final class FetchResponder {
                     loop.counters.fetchErrors += 1
                 }
                 writePartitionHead(part, error, wait)
-                if let slice = part.read.slice, let disk = set[part.slot].partition?.disk.disk {
+                if let slice = part.read.slice, let partition = set[part.slot].partition {
                     let region = FileRegion(
-                        disk: disk, file: slice.file, position: slice.position, byteCount: slice.byteCount)
+                        disk: partition.disk.disk, file: slice.file, position: slice.position,
+                        byteCount: slice.byteCount)
                     records.append((writer.count, .file(region)))
                     recordBytes += slice.byteCount
+                    count(slice.byteCount, from: partition, for: wait)
                 } else if !part.records.isEmpty {
                     records.append((writer.count, .memory(part.records)))
                     recordBytes += part.records.count
@@ -66,6 +68,13 @@ final class FetchResponder {
         let buffered = enqueue(
             records, recordBytes: recordBytes, in: wait.connection.queue(for: wait.sequence))
         connections.complete(wait.context, wait.sequence, on: wait.connection, bytes: buffered, errors)
+    }
+
+    /// Forwarded records count at their leader only, so that sums over the cluster are right.
+    private func count(_ bytes: Int, from partition: Partition, for wait: FetchWait) {
+        if wait.set.follower != nil { return loop.traffic(of: partition).addReplicated(bytes) }
+        loop.traffic(of: partition).addFetched(bytes)
+        loop.traffic(of: wait.context, on: wait.connection).addFetched(bytes)
     }
 
     /// For an error of the session, which only requests from version 7 have.

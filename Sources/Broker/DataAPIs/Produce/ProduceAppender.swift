@@ -72,6 +72,8 @@ final class ProduceAppender {
         case .appended(let base, let time):
             (pending.results[result].baseOffset, pending.results[result].appendTime) = (base, time ?? .none)
             loop.counters.produceBytes += UInt64(item.bytes.count)
+            loop.traffic(of: partition).addProduced(item.bytes.count)
+            loop.traffic(of: pending.context, on: pending.connection).addProduced(item.bytes.count)
             loop.counters.produceRecords += UInt64(max(0, item.header.recordCount))
         case .duplicate(let base, let time):
             pending.results[result].baseOffset = base

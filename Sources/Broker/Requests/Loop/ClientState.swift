@@ -23,6 +23,7 @@ package final class ClientState {
     /// Until then, requests need not pass `ClientAuthenticator`.
     var admittedUntil: Instant = Instant(nanoseconds: .min)
     var quotas: ConnectionQuotas?
+    var traffic: ClientTraffic.Lease = ClientTraffic.Lease()
     /// Since the last authentication.
     var throttledNanoseconds: Int64 = 0
     var hasProduced: Bool = false

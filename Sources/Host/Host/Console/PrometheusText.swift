@@ -55,6 +55,7 @@ package enum PrometheusText {
             let who = labels(["quota": group.key.rawValue, "user": group.user?.text ?? "", "client_id": group.clientID?.text ?? ""])
             text += "broker_quota_throttle_seconds_total\(who) \(Double(milliseconds) / 1000)\n"
         }
+        traffic(&text, topics: process.topicTraffic, clients: process.clientTraffic)
         requests(&text, loops.map(\.counters))
 
         let control = metrics.control
@@ -107,6 +108,9 @@ package enum PrometheusText {
         gauge(
             &text, "cluster_metadata_version", "The finalized metadata.version; 0 until this broker has loaded the metadata.",
             Double(process.metadataVersion))
+        gauge(
+            &text, "broker_metadata_version_max", "The highest metadata.version that this binary supports.",
+            Double(MetadataVersion.latest.rawValue))
         gauge(&text, "broker_ready", "1 if /ready returns 200.", process.isReady ? 1 : 0)
         gauge(&text, "broker_log_bytes", "Size of the partition logs on this broker.", Double(control.logBytes))
         gauge(&text, "broker_log_segments", "Segments in the partition logs on this broker.", Double(control.segments))
@@ -126,6 +130,9 @@ package enum PrometheusText {
         gauge(&text, "broker_transactions_open", "Open transactions that this broker coordinates.", Double(coordinators.openTransactions))
         counter(&text, "broker_transactions_committed_total", "Transactions committed by this coordinator.", sum(\.transactionsCommitted))
         counter(&text, "broker_transactions_aborted_total", "Transactions aborted by this coordinator.", sum(\.transactionsAborted))
+        counter(
+            &text, "broker_transactions_timed_out_total", "Transactions aborted for exceeding transaction.timeout.ms.",
+            sum(\.transactionsTimedOut))
         gauge(
             &text, "broker_open_transaction_seconds_max",
             "Longest time that a currently open transaction has blocked a partition led by this broker.",
@@ -134,8 +141,16 @@ package enum PrometheusText {
         partitionNumbers(&text, partitions)
         groupLags(&text, metrics.groupLags, now: process.now)
 
-        let sync = metrics.sync
-        counter(&text, "broker_syncs_total", "Sync operations of the fsync threads. Excludes journal writes through io_uring.", sync.rounds)
+        quorum(&text, metrics.quorum)
+        journalSyncs(&text, process.disks)
+
+        var sync = metrics.sync
+        for journal in process.disks.compactMap(\.journalSyncs) {
+            sync.rounds += journal.ringCount
+            sync.targets += journal.ringCount
+            sync.nanoseconds += journal.ringNanoseconds
+        }
+        counter(&text, "broker_syncs_total", "Sync operations, including durable journal writes.", sync.rounds)
         counter(&text, "broker_sync_targets_total", "Files and directories fsynced.", sync.targets)
         counter(&text, "broker_sync_failures_total", "Sync operations that failed.", sync.failures)
         head(&text, "broker_sync_seconds_total", "counter", "Time spent in sync operations, summed over threads.")
@@ -148,6 +163,10 @@ package enum PrometheusText {
         head(&text, "broker_log_dir_available_bytes", "gauge", "Bytes free on a log directory's file system.")
         for disk in process.disks {
             text += "broker_log_dir_available_bytes\(labels(["dir": disk.name])) \(disk.availableBytes)\n"
+        }
+        head(&text, "broker_log_dir_size_bytes", "gauge", "Capacity of a log directory's file system.")
+        for disk in process.disks {
+            text += "broker_log_dir_size_bytes\(labels(["dir": disk.name])) \(disk.sizeBytes)\n"
         }
         gauge(&text, "process_resident_memory_bytes", "Resident memory.", Double(process.residentBytes))
         gauge(&text, "process_open_fds", "Open file descriptors.", Double(process.openDescriptors))
@@ -198,9 +217,9 @@ package enum PrometheusText {
 
     private static func groupLags(_ text: inout String, _ lags: [GroupLag], now: Timestamp) {
         func place(_ lag: GroupLag) -> String { labels(["group": lag.group, "topic": lag.topic, "partition": "\(lag.partition)"]) }
-        head(&text, "group_lag_records", "gauge", "High watermark minus the group's committed offset.")
+        head(&text, "group_lag_records", "gauge", "High watermark minus the group's committed offset, or minus the log start offset without one.")
         for lag in lags { text += "group_lag_records\(place(lag)) \(lag.records)\n" }
-        head(&text, "group_lag_seconds", "gauge", "Age of the record at the group's committed offset; 0 without lag, or if unknown.")
+        head(&text, "group_lag_seconds", "gauge", "Age of the next record that the group has to read; 0 without lag, or if unknown.")
         for lag in lags {
             let age = lag.nextRecord.map { max(0, now.milliseconds - max(0, $0.milliseconds)) } ?? 0
             text += "group_lag_seconds\(place(lag)) \(Double(age) / 1000)\n"
@@ -248,24 +267,24 @@ package enum PrometheusText {
         text += errorCounts
     }
 
-    private static func counter(_ text: inout String, _ name: String, _ help: String, _ value: UInt64) {
+    static func counter(_ text: inout String, _ name: String, _ help: String, _ value: UInt64) {
         head(&text, name, "counter", help)
         text += "\(name) \(value)\n"
     }
 
-    private static func gauge(_ text: inout String, _ name: String, _ help: String, _ value: Double) {
+    static func gauge(_ text: inout String, _ name: String, _ help: String, _ value: Double) {
         head(&text, name, "gauge", help)
         text += "\(name) \(value == value.rounded() && abs(value) < 1e15 ? "\(Int64(value))" : "\(value)")\n"
     }
 
-    private static func head(_ text: inout String, _ name: String, _ type: String, _ help: String) {
+    static func head(_ text: inout String, _ name: String, _ type: String, _ help: String) {
         text += "# HELP \(name) \(help)\n# TYPE \(name) \(type)\n"
     }
 
-    private static func seconds(_ nanoseconds: UInt64) -> Double { Double(nanoseconds) / 1e9 }
+    static func seconds(_ nanoseconds: UInt64) -> Double { Double(nanoseconds) / 1e9 }
 
     /// `{name="value",...}`. Every label is written here, so none goes unescaped.
-    private static func labels(_ pairs: KeyValuePairs<String, String>) -> String {
+    static func labels(_ pairs: KeyValuePairs<String, String>) -> String {
         "{" + pairs.map { "\($0.key)=\(Escape.prometheusLabel($0.value))" }.joined(separator: ",") + "}"
     }
 }
@@ -276,8 +295,13 @@ package struct ProcessNumbers: Sendable {
         package let name: String
         package let isOnline: Bool
         package let availableBytes: Int64
+        package let sizeBytes: Int64
+        /// Nil without a journal.
+        package let journalSyncs: JournalSyncTimes.Totals?
 
-        package init(name: String, isOnline: Bool, availableBytes: Int64) {
+        package init(name: String, isOnline: Bool, availableBytes: Int64, sizeBytes: Int64 = 0, journalSyncs: JournalSyncTimes.Totals? = nil) {
+            self.sizeBytes = sizeBytes
+            self.journalSyncs = journalSyncs
             self.name = name
             self.isOnline = isOnline
             self.availableBytes = availableBytes
@@ -289,6 +313,8 @@ package struct ProcessNumbers: Sendable {
     package var transport = TransportNumbers()
     package var denials: UInt64 = 0
     package var throttled: [(group: QuotaGroup, milliseconds: UInt64)] = []
+    package var topicTraffic: [TrafficSeries] = []
+    package var clientTraffic: [TrafficSeries] = []
     package var disks: [Disk] = []
     package var requestBytes = 0
     package var openDescriptors = 0

@@ -144,7 +144,7 @@ final class LoopContext: Sendable {
         let start = SystemClock.instant()
         request.owner.begins()
         pool.sync(request.targets, behind: request.write, owner: request) { [self] request, error in
-            request.owner.took(SystemClock.instant() - start)
+            request.owner.took(SystemClock.instant() - start, inPool: true)
             post(Mail(synced: [SyncOutcome(owner: request.owner, error: error)], to: request.loop))
         }
     }

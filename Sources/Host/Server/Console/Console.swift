@@ -55,12 +55,16 @@ enum Console {
         process.transport = reactor.transportNumbers
         process.denials = broker.config.authorizer?.denials.count ?? 0
         process.throttled = broker.quotas.throttled
+        process.topicTraffic = broker.metrics.topicTraffic.series(in: broker.topology.current())
+        process.clientTraffic = broker.metrics.clientTraffic.series(now: SystemClock.instant())
         process.now = SystemClock.timestamp()
         process.requestBytes = reactor.requestBytes
         process.disks = broker.disks.map { disk in
-            ProcessNumbers.Disk(
+            let space = try? disk.disk.space()
+            return ProcessNumbers.Disk(
                 name: disk.disk.name, isOnline: disk.standing != .offline,
-                availableBytes: (try? disk.disk.space().available) ?? 0)
+                availableBytes: space?.available ?? 0, sizeBytes: space?.total ?? 0,
+                journalSyncs: disk.journal == nil ? nil : disk.journalSyncs.totals)
         }
         process.openDescriptors = openDescriptors()
         process.openDescriptorsMax = Int(nt_raise_descriptor_limit())
