@@ -8,7 +8,7 @@ struct ConfigCheck: ParsableCommand {
         discussion: """
             Reports which properties apply, which have no effect, and which prevent a start. Nothing is written, and \
             secrets are not printed. Values stored in the cluster metadata win over the configuration; they are \
-            read from the data directory, or from the cluster if --bootstrap or --command-config is given.
+            read from the data directory, or from the cluster with --bootstrap, --command-config or --profile.
 
             Exits with 0 if the configuration is valid, with 1 if not, and with 2 if --strict finds a warning.
 
@@ -28,7 +28,9 @@ struct ConfigCheck: ParsableCommand {
         let properties = try source.properties()
         var report = ConfigReport(properties, formatsAtStart: source.env)
         var storedSource: String?
-        if connection.bootstrap != nil || connection.config.commandConfig != nil {
+        if connection.bootstrap != nil || connection.config.commandConfig != nil
+            || connection.config.profile != nil
+        {
             report.compare(with: try ConfigSession(connection).storedConfigs(of: report.nodeID))
             storedSource = "cluster"
         } else if report.compareWithDataDirectory() {

@@ -54,7 +54,9 @@ struct ClientProperties {
             ?? String(String.UnicodeScalarView(body.map { Unicode.Scalar($0) }))
     }
 
-    init(parsing text: String, path: String, dialect fallback: Dialect) throws(SettingsProblem) {
+    init(parsing text: String, path: String, dialect fallback: Dialect, resolvesProviders: Bool = true)
+        throws(SettingsProblem)
+    {
         self.path = path
         var remaining = Array(Self.lines(of: text).enumerated())[...]
         while let (index, line) = remaining.popFirst() {
@@ -74,7 +76,7 @@ struct ClientProperties {
             }
             try add(name, parts.joined(separator: "\n") + "\n", isJava: isJava, line: index + 1)
         }
-        try resolveProviders()
+        if resolvesProviders { try resolveProviders() }
     }
 
     /// An empty value counts as unset.
