@@ -38,8 +38,11 @@ def words(command: Node) -> list[str]:
 
 
 def subcommands(command: Node) -> list[Node]:
-    return [child for child in command.get("subcommands", []) if child.get("shouldDisplay", True)
-            and child["commandName"] != "help"]
+    return [
+        child
+        for child in command.get("subcommands", [])
+        if child.get("shouldDisplay", True) and child["commandName"] != "help"
+    ]
 
 
 def walk(command: Node) -> Iterator[Node]:
@@ -100,7 +103,9 @@ def page(command: Node, version: str, date: str) -> Iterator[str]:
     yield from [".nh", ".ad l", ".SH NAME", rf"{escape(name)} \- {escape(command['abstract'].rstrip('.'))}"]
     yield from [".SH SYNOPSIS", *synopsis(command, arguments)]
     yield from [".SH DESCRIPTION", escape(command["abstract"]), *prose(description)]
-    yield from table("COMMANDS", [("-".join(words(child)) + "(1)", child["abstract"]) for child in subcommands(command)])
+    yield from table(
+        "COMMANDS", [("-".join(words(child)) + "(1)", child["abstract"]) for child in subcommands(command)]
+    )
 
     sections: dict[str, list[Node]] = {}
     for argument in arguments:
