@@ -1,0 +1,237 @@
+"""Runs the OCI image, alone and as config/compose.yaml and config/kubernetes.yaml describe it.
+
+No orchestrator is involved. Each broker runs in the image's read-only file system, as its user, with the file's
+arguments, environment and volumes, in a network namespace of its own. /etc/hosts stands in for DNS.
+"""
+
+import http.client
+import json
+import re
+import shutil
+import socket
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+import yaml
+
+import netns
+import port_forwarder
+from broker import ROOT, eventually, needletail
+from isolation import needs_namespaces, private_network, run
+from packages import Image, Service, build, one, running
+
+pytestmark = needs_namespaces
+# The test machine's disk may be nearly full.
+LOW_DISK = {"KAFKA_LOG_DIR_MIN_FREE_BYTES": "1048576"}
+
+
+@pytest.fixture(scope="module")
+def image(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("image")
+    yield Image(one(build(directory, "image"), "*.oci.tar"), directory)
+    shutil.rmtree(directory)
+
+
+@pytest.fixture(autouse=True)
+def network():
+    with private_network():
+        yield
+
+
+@pytest.fixture
+def hosts():
+    with closing(netns.Hosts(3)) as made:
+        yield made
+
+
+def hosts_file(directory, names):
+    path = directory / "hosts"
+    path.write_text("".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **names}.items()))
+    return path
+
+
+def http_status(host, port, path):
+    try:
+        with closing(http.client.HTTPConnection(host, port, timeout=30)) as connection:
+            connection.request("GET", path)
+            return connection.getresponse().status
+    except ConnectionError:
+        return None
+
+
+def test_the_image_has_a_name_certificate_authorities_and_notices(image):
+    [entry] = json.loads((image.layout / "manifest.json").read_text())
+    assert entry["RepoTags"] == ["localhost/needletail:latest"]
+    assert all((image.layout / path).is_file() for path in [entry["Config"], *entry["Layers"]])
+    assert (image.root / "etc/ssl/certs/ca-certificates.crt").read_text().count("BEGIN CERTIFICATE") > 100
+    assert all(
+        (image.root / f"usr/share/doc/{name}/copyright").is_file() for name in ("needletail", "libc6", "libssl3")
+    )
+    assert [path.name for path in (image.root / "usr/bin").iterdir()] == ["needletail"]
+
+
+@pytest.mark.parametrize(
+    ("target", "user"),
+    [("/var/lib/kafka/data", None), ("/var/lib/kafka/data", "1000620000:0"), ("/bitnami/kafka", None)],
+)
+def test_the_image_runs_without_root_and_keeps_its_data_on_the_volume(image, tmp_path, target, user):
+    volume = image.new_volume(target, tmp_path / "volume")
+    prefix = image.container({target: volume}, hosts_file(tmp_path, {socket.gethostname(): "127.0.0.1"}), user)
+    service = Service(tmp_path, [*prefix, image.entrypoint, *image.arguments], image.environment | LOW_DISK)
+    with running(service):
+        uid = re.search(r"Uid:\s+(\d+)", Path(f"/proc/{service.pid}/status").read_text())[1]
+        assert uid == (user or "1000:").split(":")[0]
+        run(*prefix, image.entrypoint, "produce", "t", stdin="kept\n", env=image.environment)
+    assert list(volume.rglob("t-0/*.log"))
+    with running(service):
+        assert run(*prefix, image.entrypoint, "consume", "t", env=image.environment) == "kept\n"
+
+
+def test_the_compose_file_runs_a_cluster_for_the_host_and_for_containers(image, hosts, tmp_path):
+    text = re.sub(r"\$\{\w+:-([^}]*)\}", r"\1", (ROOT / "config/compose.yaml").read_text())
+    compose = yaml.safe_load(text)
+    names = hosts_file(tmp_path, dict(zip(compose["services"], hosts.addresses, strict=True)))
+    volumes = {name: tmp_path / name for name in compose["volumes"]}
+    services, prefixes, rules = [], [], []
+    for (name, spec), enter, address in zip(compose["services"].items(), hosts.prefixes, hosts.addresses, strict=True):
+        assert spec["image"] == "localhost/needletail:latest"
+        mounts = {
+            target: image.new_volume(target, volumes.pop(source))
+            for source, target in (volume.split(":") for volume in spec["volumes"])
+        }
+        prefixes.append([shutil.which(enter[0]), *enter[1:], *image.container(mounts, names)])
+        environment = image.environment | spec["environment"] | LOW_DISK
+        services.append(Service(tmp_path / name, [*prefixes[-1], image.entrypoint, *spec["command"]], environment))
+        rules += [f":{address}:".join(port.rsplit(":", 1)) for port in spec["ports"]]
+
+    def is_healthy(number):
+        kind, *command = list(compose["services"].values())[number]["healthcheck"]["test"]
+        assert kind == "CMD"
+        return (
+            subprocess.run(
+                [*prefixes[number], *command], env=image.environment, capture_output=True, check=False
+            ).returncode
+            == 0
+        )
+
+    assert not is_healthy(0)
+    bootstrap = re.search(r"--bootstrap (\S+)", text)[1]
+    with subprocess.Popen([sys.executable, port_forwarder.__file__, *rules], stdout=subprocess.PIPE) as forwarder:
+        try:
+            assert forwarder.stdout.readline() == b"listening\n"
+            with running(*services):
+                eventually(lambda: all(map(is_healthy, range(3))), 60)
+                eventually(lambda: all(http_status("127.0.0.1", 18080 + n, "/ready") == 200 for n in range(3)), 60)
+                assert needletail("topic", "create", "t", "-p", 3, "-b", bootstrap).returncode == 0
+                for partition in range(3):
+                    produced = needletail(
+                        "produce", "t", "--partition", partition, "-b", bootstrap, stdin=str(partition)
+                    )
+                    assert produced.returncode == 0, produced.stderr
+            # As after `down` and `up`.
+            with running(*services):
+                consumed = run(
+                    *prefixes[0], image.entrypoint, "consume", "t", "-b", "broker-2:9092", env=image.environment
+                )
+                assert sorted(consumed.split()) == ["0", "1", "2"]
+        finally:
+            forwarder.kill()
+    assert all((tmp_path / name / "t-0").is_dir() for name in compose["volumes"])
+
+
+class StatefulSet:
+    """What the kubelet would make of each pod of config/kubernetes.yaml."""
+
+    def __init__(self):
+        self.documents = list(yaml.safe_load_all((ROOT / "config/kubernetes.yaml").read_text()))
+        [found] = [document for document in self.documents if document["kind"] == "StatefulSet"]
+        self.name, self.spec = found["metadata"]["name"], found["spec"]
+        self.pod = self.spec["template"]["spec"]
+        [self.container] = self.pod["containers"]
+        self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
+
+    def host(self, ordinal):
+        return f"{self.name}-{ordinal}.{self.spec['serviceName']}.shop.svc.cluster.local"
+
+    def environment(self, ordinal):
+        fields = {"metadata.namespace": "shop", "metadata.labels['apps.kubernetes.io/pod-index']": str(ordinal)}
+        found = {}
+        for variable in self.container["env"]:
+            match variable:
+                case {"value": value}:
+                    value = re.sub(r"\$\((\w+)\)", lambda reference: found[reference[1]], value)
+                case {"valueFrom": {"fieldRef": {"fieldPath": path}}}:
+                    value = fields[path]
+                case _:
+                    assert variable["valueFrom"] == {"configMapKeyRef": {"name": "needletail", "key": "cluster-id"}}
+                    value = "MkU3OEVBNTcwNTJENDM2Qg"
+            found[variable["name"]] = value
+        return found
+
+    def probe(self, kind, address):
+        probe = self.container[kind]
+        if "httpGet" in probe:
+            return http_status(address, self.ports[probe["httpGet"]["port"]], probe["httpGet"]["path"]) == 200
+        with socket.socket() as connection:
+            return connection.connect_ex((address, self.ports[probe["tcpSocket"]["port"]])) == 0
+
+
+def test_the_services_select_the_pods_and_let_voters_find_each_other():
+    manifest = StatefulSet()
+    labels = manifest.spec["template"]["metadata"]["labels"]
+    for document in manifest.documents:
+        selector = document["spec"]["selector"]
+        assert selector.get("matchLabels", selector) == labels
+        assert all(manifest.ports[port["name"]] == port["port"] for port in document["spec"].get("ports", []))
+    [headless] = [
+        each["spec"] for each in manifest.documents if each["metadata"]["name"] == manifest.spec["serviceName"]
+    ]
+    assert headless["clusterIP"] == "None" and headless["publishNotReadyAddresses"]
+    assert manifest.spec["podManagementPolicy"] == "Parallel"
+
+
+def test_the_stateful_set_starts_passes_its_probes_and_rolls(image, hosts, tmp_path):
+    manifest = StatefulSet()
+    ordinals = range(manifest.spec["replicas"])
+    names = hosts_file(tmp_path, {manifest.host(n): hosts.addresses[n] for n in ordinals})
+    security = manifest.pod["securityContext"]
+    [mount] = manifest.container["volumeMounts"]
+    assert [claim["metadata"]["name"] for claim in manifest.spec["volumeClaimTemplates"]] == [mount["name"]]
+    pods, prefixes = [], []
+    for n in ordinals:
+        # A new ext4 volume, after the kubelet has applied fsGroup.
+        volume = tmp_path / f"volume-{n}"
+        run("install", "-d", "-m", "2775", "-g", str(security["fsGroup"]), volume, volume / "lost+found")
+        container = image.container({mount["mountPath"]: volume}, names, "{runAsUser}:{runAsGroup}".format(**security))
+        prefixes.append([shutil.which("ip"), *hosts.prefixes[n][1:], *container])
+        command = [*prefixes[n], image.entrypoint, *manifest.container["args"]]
+        pods.append(Service(tmp_path / f"pod-{n}", command, image.environment | manifest.environment(n) | LOW_DISK))
+
+    def wait_for_probes(n):
+        for kind in ("startupProbe", "livenessProbe", "readinessProbe"):
+            eventually(lambda kind=kind: manifest.probe(kind, hosts.addresses[n]), 60, what=f"{kind} of pod {n}")
+
+    def client(*arguments, stdin=""):
+        bootstrap = ",".join(f"{manifest.host(n)}:{manifest.ports['kafka']}" for n in ordinals)
+        return run(*prefixes[0], image.entrypoint, *arguments, "-b", bootstrap, stdin=stdin, env=image.environment)
+
+    try:
+        pods[0].launch()
+        eventually(lambda: manifest.probe("livenessProbe", hosts.addresses[0]), 60)
+        assert not manifest.probe("readinessProbe", hosts.addresses[0]), "ready without a quorum"
+    finally:
+        pods[0].kill()
+
+    with running(*pods):
+        for n in ordinals:
+            wait_for_probes(n)
+        client("produce", "t", stdin="first\n")
+        for n in reversed(ordinals):
+            assert pods[n].stop(manifest.pod["terminationGracePeriodSeconds"]) == 0
+            client("produce", "t", stdin=f"without-{n}\n")
+            pods[n].start()
+            wait_for_probes(n)
+        assert client("consume", "t").split() == ["first", "without-2", "without-1", "without-0"]
