@@ -44,7 +44,8 @@ struct ListenerLimits: Sendable {
         var overrides: [String: Int] = [:]
         for item in ConfigDefinition.list(property("max.connections.per.ip.overrides") ?? "") {
             guard let colon = item.lastIndex(of: ":") else { continue }
-            overrides[canonicalAddress(item[..<colon].filter { $0 != "[" && $0 != "]" })] = Int(item[item.index(after: colon)...])
+            overrides[canonicalAddress(item[..<colon].filter { $0 != "[" && $0 != "]" })] = Int(
+                item[item.index(after: colon)...])
         }
         broker.update(
             totalMax: number("max.connections") ?? .max,
