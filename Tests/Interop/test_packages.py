@@ -20,6 +20,8 @@ from isolation import in_root, needs_namespaces, private_network, run
 from packages import BUILD, PATH, Service, build, one, running
 
 UNIT = "lib/systemd/system/needletail.service"
+# The test machine's disk may be nearly full.
+LOW_DISK = "log.dir.min.free.bytes=1048576\n"
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 
 
@@ -109,8 +111,9 @@ def test_the_deb_installs_upgrades_and_leaves_the_data(packages, newer_deb, root
     ]
     assert inside(root, "dpkg", "--verify", "needletail") == ""
     configuration = root / "etc/needletail/broker.properties"
-    # The test machine's disk may be nearly full.
-    edited = configuration.read_text() + "log.dir.min.free.bytes=1048576\n"
+    mentioned = re.findall(r"\S+\.md\b", configuration.read_text())
+    assert mentioned and all(Path(f"{root}{path}").is_file() for path in mentioned)
+    edited = configuration.read_text() + LOW_DISK
     configuration.write_text(edited)
 
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -155,6 +158,7 @@ def test_the_tarball_runs_with_only_glibc_and_openssl(packages, root, tmp_path):
     run("systemd-sysusers", "--root", root)
     inside(root, "install", "-d", "-o", "needletail", "/var/lib/needletail")
     inside(root, "install", "-D", "/usr/local/share/needletail/broker.properties", "/etc/needletail/broker.properties")
+    inside(root, "tee", "-a", "/etc/needletail/broker.properties", stdin=LOW_DISK)
     with running(service_of(root / "usr/local" / UNIT, root, tmp_path / "service")):
         for codec in CODECS:
             inside(root, "needletail", "produce", "t", "--compression", codec, stdin=codec * 100 + "\n")

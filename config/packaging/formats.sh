@@ -72,7 +72,7 @@ stage_image() {  # TREE
     install -D "$prefix/bin/needletail" "$tree/usr/bin/needletail"
     install -Dm644 "$prefix/share/doc/needletail/copyright" "$tree/usr/share/doc/needletail/copyright"
     # Old PKCS #12 key stores need the legacy provider, and glibc loads libgcc_s to unwind a thread.
-    for file in $(ldd "$binary" | grep -o '[[:space:]]/[^ ]*') \
+    for file in $(env -u LD_LIBRARY_PATH ldd "$binary" | grep -o '[[:space:]]/[^ ]*') \
         $(dpkg -L "libssl3:$architecture" "libgcc-s1:$architecture" | grep -E '/(legacy\.so|libgcc_s\.so\.1)$'); do
         install -D "$file" "$tree$file"
     done
