@@ -168,6 +168,7 @@ def test_the_tarball_runs_with_only_glibc_and_openssl(packages, root, tmp_path):
 def test_symbols_are_separate_and_match_the_binary(packages, prefix, tmp_path):
     program = prefix / "bin/needletail"
     assert not re.search(r"\.symtab|\.debug_", run("readelf", "--sections", "--wide", program))
+    assert "GNU_RELRO" in run("readelf", "--segments", program)
     build_id = re.search(r"Build ID: (\w+)", run("readelf", "--notes", program))[1]
     listed = run("dpkg-deb", "--contents", one(packages, "*dbgsym*"))
     assert f"/usr/lib/debug/.build-id/{build_id[:2]}/{build_id[2:]}.debug" in listed
