@@ -41,7 +41,7 @@ enum Console {
     }
 
     static func hasWritableDirectory(_ broker: Broker) -> Bool {
-        broker.disks.contains { $0.standing == .open || $0.standing == .throttled }
+        broker.disks.dropFirst(broker.config.hasMetadataOnlyDirectory ? 1 : 0).contains { $0.standing == .open || $0.standing == .throttled }
     }
 
     static func metrics(
