@@ -13,6 +13,7 @@ package struct GroupPosition {
 extension GroupShard {
     /// The partitions with a committed offset.
     package func committedPositions(atMost countMax: Int) -> [GroupPosition] {
+        if countMax <= 0 { return [] }
         var found: [GroupPosition] = []
         for group in offsets.committed.keys.sorted() {
             for (topic, partitions) in validOffsets(of: group).sorted(by: { $0.key < $1.key }) {
@@ -29,6 +30,7 @@ extension GroupShard {
     /// The other partitions of the topics that a group has offsets in or is assigned. `needletail group lag`
     /// counts the same ones.
     package func uncommittedPositions(atMost countMax: Int) -> [GroupPosition] {
+        if countMax <= 0 { return [] }
         var found: [GroupPosition] = []
         for group in Set(offsets.committed.keys).union(groups.keys).union(consumerGroups.keys).sorted() {
             if found.count >= countMax { break }
