@@ -192,7 +192,15 @@ package struct ContainerEnvironment {
         if let path = used ?? candidates.first { properties.setDefault("log.dirs", path) }
     }
 
+    /// The device number alone would miss a bind mount from the same file system.
     private static func isMountPoint(_ path: String) -> Bool {
+        let mounts = ((try? OAuthEndpoint.read(file: "/proc/self/mountinfo")) ?? []).split(
+            separator: UInt8(ascii: "\n"))
+        if mounts.contains(where: {
+            $0.split(separator: UInt8(ascii: " ")).dropFirst(4).first?.elementsEqual(path.utf8) == true
+        }) {
+            return true
+        }
         var (own, parent) = (stat(), stat())
         return stat(path, &own) == 0 && stat(path + "/..", &parent) == 0 && own.st_dev != parent.st_dev
     }
