@@ -7,11 +7,13 @@ package import Metadata
 /// shared.
 package struct TopicConfigAnswers<Answer> {
     private let common: [ResolvedConfig]
+    private let unlisted: [ResolvedConfig]
     private let plain: [Answer]
     private let answer: (ResolvedConfig) -> Answer
 
     package init(_ configs: EffectiveConfigs, _ answer: @escaping (ResolvedConfig) -> Answer) {
         common = configs.topic("")  // No topic has this name, and so none has values under it.
+        unlisted = MirrorConfig.names.map { configs.topic("", $0) }
         plain = common.map(answer)
         self.answer = answer
     }
@@ -31,6 +33,9 @@ package struct TopicConfigAnswers<Answer> {
             if let value = own(config.name) {
                 answers[index] = answer(config.overridden(by: value, from: .topic))
             }
+        }
+        for config in unlisted {
+            if let value = own(config.name) { answers.append(answer(config.overridden(by: value, from: .topic))) }
         }
         return answers
     }

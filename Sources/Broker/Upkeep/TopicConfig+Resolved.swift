@@ -57,8 +57,10 @@ extension TopicConfig {
         log.segmentJitterMs = settings.segmentJitterMs
         log.segmentIndexBytes = settings.segmentIndexBytes
         log.indexIntervalBytes = Int(settings.indexIntervalBytes)
-        log.retentionBytes = settings.retentionBytes
-        log.retentionMs = settings.retentionMs
+        // A mirror follows the source's log start. Its own segments would expire at other times than the source's.
+        log.isMirror = settings.isMirror
+        log.retentionBytes = settings.isMirror ? -1 : settings.retentionBytes
+        log.retentionMs = settings.isMirror ? -1 : settings.retentionMs
         log.fileDeleteDelayMs = settings.fileDeleteDelayMs
         log.preallocate = settings.preallocate
         log.flushMessages = settings.flushMessages

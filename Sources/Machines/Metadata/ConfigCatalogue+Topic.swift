@@ -9,6 +9,7 @@ extension ConfigCatalogue {
         addTopicCompaction()
         addTopicReplication()
         addTopicTiers()
+        addTopicMirroring()
     }
 
     private mutating func addTopic(

@@ -5,7 +5,7 @@ package struct ConfigCatalogue: Sendable {
     /// `topic` or `broker`, for messages.
     package let kind: String
     package private(set) var definitions: [String: ConfigDefinition] = [:]
-    /// Sorted.
+    /// Sorted, without those that are listed only where they are set.
     package private(set) var names: [String] = []
 
     package static let topic = ConfigCatalogue("topic") { $0.addTopicConfigs() }
@@ -60,7 +60,7 @@ package struct ConfigCatalogue: Sendable {
     private init(_ kind: String, _ fill: (inout ConfigCatalogue) -> Void) {
         self.kind = kind
         fill(&self)
-        names = definitions.keys.sorted()
+        names = definitions.keys.filter { !MirrorConfig.names.contains($0) }.sorted()
     }
 
     mutating func add(

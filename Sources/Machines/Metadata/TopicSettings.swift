@@ -34,6 +34,7 @@ package struct TopicSettings: Sendable, Equatable {
     package var maxCompactionLagMs: Int64 = .max
     package var minInSyncReplicas: Int64 = 1
     package var allowsUncleanElection = false
+    package var isMirror = false
     package var throttledLeaders = ThrottledReplicas.none
     package var throttledFollowers = ThrottledReplicas.none
 
@@ -60,6 +61,7 @@ package struct TopicSettings: Sendable, Equatable {
             let policies = ConfigDefinition.list(value)
             cleanupDelete = policies.contains("delete")
             cleanupCompact = policies.contains("compact")
+        case MirrorConfig.source: isMirror = true
         case "compression.type": compressionType = value
         case "leader.replication.throttled.replicas": throttledLeaders = ThrottledReplicas(value)
         case "follower.replication.throttled.replicas": throttledFollowers = ThrottledReplicas(value)

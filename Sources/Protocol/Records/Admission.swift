@@ -13,6 +13,7 @@ package func admit(
     scratch: CodecScratch? = nil, effort: AdmissionEffort = .any
 ) -> ProduceVerdict {
     do throws(Refusal) {
+        if isMirrorRun(batch.bytes) { return try admitMirrorRun(batch, scratch: scratch ?? CodecScratch(), effort: effort) }
         let header = try onlyBatch(batch.bytes, produceVersion: produceVersion)
         try checkBaseOffset(header)
         try checkSize(header.sizeInBytes, rules)

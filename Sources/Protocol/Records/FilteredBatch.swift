@@ -67,7 +67,7 @@ private func append(_ payload: RawSpan, _ range: Range<Int>, delta: Int64, to ou
     out += body
 }
 
-private func appendVarint(_ value: Int64, to out: inout [UInt8]) {
+func appendVarint(_ value: Int64, to out: inout [UInt8]) {
     var raw = UInt64(bitPattern: value << 1 ^ value >> 63)
     while raw >= 0x80 {
         out.append(UInt8(truncatingIfNeeded: raw) | 0x80)

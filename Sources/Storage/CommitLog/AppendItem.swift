@@ -9,6 +9,8 @@ package struct AppendItem {
     package var transaction = Transaction.unverified
     /// Its producer was refused another batch before it, and may send that again: so it is taken only if it is next.
     package var isBehindRefused = false
+    /// The next item is part of the same mirror run, so only the run's last item waits for the commit.
+    package var isContinued = false
     package var outcome: AppendOutcome
 
     /// What is known of a batch's transaction besides what its header says.

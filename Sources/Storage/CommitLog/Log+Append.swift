@@ -35,6 +35,12 @@ extension Log {
         var firstPending = 0
         forgetWritten()
         for index in items.indices {
+            if config.isMirror || items[index].header.isMirrored,
+                let outcome = mirrorOutcome(of: items[index], next: next, isMirror: config.isMirror, partition: topicPartition)
+            {
+                items[index].outcome = outcome
+                continue
+            }
             let producerID = items[index].header.producerID
             if producerID >= 0 {
                 let verdict = producerStates.check(

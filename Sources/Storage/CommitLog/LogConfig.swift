@@ -19,6 +19,8 @@ package struct LogConfig: Equatable, Sendable {
     package var flushMs: Int64 = .max
     package var cleanupDelete = true
     package var cleanupCompact = false
+    /// Only mirrored batches may be appended.
+    package var isMirror = false
     package var minCleanableDirtyRatio = 0.5
     package var minCompactionLagMs: Int64 = 0
     package var maxCompactionLagMs: Int64 = .max

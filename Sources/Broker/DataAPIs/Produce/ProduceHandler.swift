@@ -169,7 +169,9 @@ package final class ProduceHandler: InPlaceHandler {
                     PendingProduce.PartitionResult(
                         index: index, topic: pending.topics.count - 1, sequence: sequence))
                 // Not through `responder.reject`, which would let the sender hold up another's producer id.
-                if let rejection = denial(ofTransactionIn: records, scope) ?? rejection {
+                if let rejection = denial(ofTransactionIn: records, scope) ?? rejection
+                    ?? denial(ofMirroring: records, topic: name, id: id, scope)
+                {
                     pending.setError(result, rejection)
                 } else if !(-1...1).contains(pending.acks) {
                     pending.setError(
@@ -228,6 +230,17 @@ package final class ProduceHandler: InPlaceHandler {
             let header = try? BatchHeader(scope.body.bytes.extracting(records), at: 0), header.isTransactional
         else { return nil }
         return grants.denial(of: Access(.write, transactionalID: id), for: scope.pending.context)
+    }
+
+    /// A mirror's producers get their ACLs long before they may write, so choosing offsets takes more than Write.
+    private func denial(ofMirroring records: Range<Int>?, topic: String, id: TopicID, _ scope: Scope)
+        -> ErrorCode?
+    {
+        guard grants != nil, let records, isMirrorRun(scope.body.bytes.extracting(records)) else {
+            return nil
+        }
+        let access = Access(.alter, topic: topic, id: topic.isEmpty ? id : .zero)
+        return loop.permissions(for: scope.pending.context).denial(of: access)
     }
 
     // MARK: - Staging
@@ -289,6 +302,8 @@ package final class ProduceHandler: InPlaceHandler {
             verdict = found
         }
         switch verdict {
+        case .asIs(let header) where header.isMirrored:
+            staging.stage(mirrorRun: batch, for: partition, result: result, awaits: pending.acks == -1)
         case .asIs(let header): stage(batch, header, for: partition, pending, result)
         case .rebuilt(let bytes, let header):
             stage(staging.own(bytes), header, for: partition, pending, result)

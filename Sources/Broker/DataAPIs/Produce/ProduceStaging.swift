@@ -59,6 +59,20 @@ struct ProduceStaging {
         if awaits { groups[index].awaits = true }
     }
 
+    /// The batches of a validated `MirrorRun`, which share one result.
+    mutating func stage(mirrorRun run: UnsafeMutableRawBufferPointer, for partition: Partition, result: Int, awaits: Bool) {
+        let index = groupIndex(of: partition)
+        var at = 0
+        while let header = try? BatchHeader(run.bytes, at: at) {
+            var item = AppendItem(bytes: UnsafeMutableRawBufferPointer(rebasing: run[at..<at + header.sizeInBytes]), header: header)
+            at += header.sizeInBytes
+            item.isContinued = at < run.count
+            groups[index].items.append(item)
+            groups[index].places.append((pendings.count - 1, result))
+        }
+        if awaits { groups[index].awaits = true }
+    }
+
     /// Keeps a batch that was rebuilt until the burst is appended.
     mutating func own(_ bytes: [UInt8]) -> UnsafeMutableRawBufferPointer {
         let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count, alignment: 8)

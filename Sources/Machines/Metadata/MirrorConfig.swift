@@ -1,0 +1,48 @@
+import HashTreeCollections
+import Vocabulary
+
+/// The topic configs that `needletail mirror` sets. DescribeConfigs lists them only for topics that have them.
+package enum MirrorConfig {
+    /// Identifies the source topic. While it is set, only the mirror writes to the topic, and retention is off.
+    package static let source: String = "mirror.source"
+    /// The former `source`, so that a restarted mirror can tell a promoted topic from an unrelated one.
+    package static let promoted: String = "mirror.promoted"
+    package static let names: [String] = [promoted, source]
+
+    /// Older brokers would let producers write to a mirror.
+    static func checkCreation(
+        of topic: String, with values: [(name: String, value: String)], in image: ClusterImage
+    )
+        throws(MetadataError)
+    {
+        guard values.contains(where: { names.contains($0.name) }) else { return }
+        try image.require(.rolesAndMirrors)
+        if InternalTopic(named: topic) != nil {
+            throw MetadataError(.invalidConfig, "An internal topic cannot be a mirror.")
+        }
+    }
+
+    /// The only change is a promotion. AlterConfigs, which drops the configs that it does not name, must not end a
+    /// mirror by accident, and a topic with producers and open transactions must not become one.
+    static func checkChange(from old: Controller.Values, to new: Controller.Values) throws(MetadataError) {
+        if new[source] == old[source], new[promoted] == nil || new[promoted] == old[promoted] { return }
+        if let current = old[source], new[source] == nil, new[promoted] == current { return }
+        throw MetadataError(
+            .invalidConfig,
+            old[source] == nil
+                ? "An existing topic cannot become a mirror. Let 'needletail mirror' create the topic."
+                : "The topic is a mirror, so \(source) must keep its value. To end that, run: needletail mirror promote"
+        )
+    }
+}
+
+extension ConfigCatalogue {
+    mutating func addTopicMirroring() {
+        add(
+            MirrorConfig.source, .string, nil, .nonEmpty, reach: .clusterWide,
+            does: "The cluster and topic that this read-only topic mirrors. Needletail only.")
+        add(
+            MirrorConfig.promoted, .string, nil, .nonEmpty, reach: .clusterWide,
+            does: "The cluster and topic that this topic mirrored until its promotion. Needletail only.")
+    }
+}
