@@ -15,6 +15,6 @@ enum Commands {
         CommandGroup(
             name: "Security",
             subcommands: [CertificateCommand.self, UserCommand.self, ACLCommand.self, QuotaCommand.self]),
-        CommandGroup(name: "Tools", subcommands: [LogCommand.self, BenchCommand.self]),
+        CommandGroup(name: "Tools", subcommands: [MirrorCommand.self, LogCommand.self, BenchCommand.self]),
     ]
 }

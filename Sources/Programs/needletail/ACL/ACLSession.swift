@@ -93,7 +93,7 @@ struct ACLSession {
         return found.sorted()
     }
 
-    func create(_ bindings: [ACLBinding]) throws -> ACLOutcome {
+    static func creation(of bindings: [ACLBinding]) -> CreateAclsRequest {
         var request = CreateAclsRequest()
         request.creations = bindings.map { binding in
             var creation = CreateAclsRequest.AclCreation()
@@ -106,7 +106,11 @@ struct ACLSession {
             creation.permissionType = binding.permission.rawValue
             return creation
         }
-        let response = try asking { try session.call(request, versionMin: 1) }
+        return request
+    }
+
+    func create(_ bindings: [ACLBinding]) throws -> ACLOutcome {
+        let response = try asking { try session.call(Self.creation(of: bindings), versionMin: 1) }
         var outcome = ACLOutcome()
         for (binding, result) in zip(bindings, response.results) {
             if result.errorCode == 0 {

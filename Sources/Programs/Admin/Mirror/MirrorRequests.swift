@@ -1,0 +1,74 @@
+package import Client
+package import Messages
+import Records
+package import Vocabulary
+
+/// The requests that copy records.
+package enum MirrorRequests {
+    package static let latest: Int64 = -1
+    package static let earliest: Int64 = -2
+    private static let partitionBytesMax: Int32 = 4 << 20
+
+    package static func listOffsets(_ places: [TopicPartition], at timestamp: Int64) -> MessageCall<
+        ListOffsetsRequest
+    > {
+        var request = ListOffsetsRequest()
+        request.replicaId = -1
+        for place in places.sorted() {
+            if request.topics.last?.name != place.topic {
+                request.topics.append(ListOffsetsRequest.ListOffsetsTopic())
+                request.topics[request.topics.count - 1].name = place.topic
+            }
+            var partition = ListOffsetsRequest.ListOffsetsPartition()
+            (partition.partitionIndex, partition.timestamp) = (place.partition, timestamp)
+            request.topics[request.topics.count - 1].partitions.append(partition)
+        }
+        return MessageCall(request, versionMin: 1, versionMax: 7)
+    }
+
+    /// Reads committed records only, so every transaction in the response is decided. Topic ids keep it from reading
+    /// a topic that was re-created under the same name.
+    static func fetch(
+        _ copies: [PartitionCopy], fromSource view: ClusterView?, waitMs: Int32, bytesMax: Int32
+    )
+        -> MessageCall<FetchRequest>
+    {
+        var request = FetchRequest()
+        (request.replicaId, request.isolationLevel, request.sessionEpoch) = (-1, 1, -1)
+        (request.maxWaitMs, request.minBytes, request.maxBytes) = (waitMs, 1, bytesMax)
+        for copy in copies {
+            if request.topics.last?.topic != copy.place.topic {
+                var topic = FetchRequest.FetchTopic()
+                (topic.topic, topic.topicId) = (
+                    copy.place.topic, view == nil ? copy.topic.targetID : copy.topic.sourceID
+                )
+                request.topics.append(topic)
+            }
+            var partition = FetchRequest.FetchPartition()
+            (partition.partition, partition.fetchOffset) = (copy.place.partition, copy.fetchOffset)
+            partition.currentLeaderEpoch = view?[copy.place]?.leaderEpoch.value ?? -1
+            (partition.lastFetchedEpoch, partition.partitionMaxBytes) = (
+                copy.lastSourceEpoch, partitionBytesMax
+            )
+            request.topics[request.topics.count - 1].partitions.append(partition)
+        }
+        return MessageCall(
+            request, versionMin: 4, versionMax: request.topics.contains { $0.topicId == .zero } ? 12 : 13)
+    }
+
+    package static func produce(
+        _ runs: [(topic: String, id: TopicID, partition: Int32, bytes: [UInt8])], timeoutMs: Int64
+    )
+        -> ProduceCall
+    {
+        var topics: [ProduceCall.Topic] = []
+        for run in runs {
+            if topics.last?.id != run.id {
+                topics.append(ProduceCall.Topic(name: run.topic, id: run.id, parts: []))
+            }
+            topics[topics.count - 1].parts.append(ProduceCall.Part(index: run.partition, records: run.bytes))
+        }
+        // The broker's error says more than a timeout of the connection.
+        return ProduceCall(acks: -1, timeoutMs: Int32(clamping: timeoutMs * 3 / 4), topics: topics)
+    }
+}

@@ -1,0 +1,246 @@
+package import Client
+package import Messages
+package import Records
+package import Vocabulary
+
+/// A topic that is being mirrored.
+package struct MirroredTopic: Equatable, Sendable {
+    package let name: String
+    /// Zero if the source has no topic ids.
+    package let sourceID: TopicID
+    package let targetID: TopicID
+    package let partitionCount: Int
+    /// The source's `delete.retention.ms`; nil unless it is compacted.
+    package let tombstoneRetentionMs: Int64?
+
+    package init(
+        name: String, sourceID: TopicID, targetID: TopicID, partitionCount: Int, tombstoneRetentionMs: Int64?
+    ) {
+        (self.name, self.sourceID, self.targetID) = (name, sourceID, targetID)
+        (self.partitionCount, self.tombstoneRetentionMs) = (partitionCount, tombstoneRetentionMs)
+    }
+}
+
+/// Copies one partition. The end of the target's log is the only checkpoint: after a restart or a failed write, the
+/// copy looks it up and continues there.
+package struct PartitionCopy: Sendable {
+    /// The next request that reads for this partition.
+    package enum Step: Hashable, Sendable {
+        case targetEnd
+        /// The target's last record, to check that the source has the same one.
+        case targetTail
+        case sourceStart
+        case sourceRecords
+    }
+
+    package let place: TopicPartition
+    package var topic: MirroredTopic
+    package private(set) var step: Step = .targetEnd
+    package private(set) var notBefore: Instant = Instant(nanoseconds: .min)
+    /// Changes when responses to earlier requests must be ignored.
+    package private(set) var generation: Int = 0
+    /// Fetched and not yet acknowledged, oldest first.
+    package private(set) var runs: [MirrorRun] = []
+    /// The committed end of the target's log.
+    package private(set) var copiedEnd: Int64?
+    /// Nil until the source has confirmed the position.
+    package private(set) var source: (start: Int64, stable: Int64, end: Int64)?
+    /// Why the copy does not advance.
+    package private(set) var problem: String?
+    /// The logs differ, so the copy has ended.
+    package private(set) var hasDiverged: Bool = false
+    package private(set) var lastSourceEpoch: Int32 = -1
+
+    private var next: Int64 = 0
+    /// The source's last stable offset when the copy started.
+    private var goal: Int64?
+    /// The gap before the source's log start takes more than one run.
+    private var isSkipping: Bool = false
+    private var tail: RecordFingerprint?
+    /// The timestamp of the last record that an earlier process copied.
+    private var resumedAfter: Int64?
+    private var failures: Int = 0
+    private var mayRecover: Bool = true
+    private var failingSince: Instant?
+    private var warnings: [String] = []
+
+    /// A leader election takes less, and is not worth a message.
+    private static let silentRetriesMs: Int64 = 5000
+    /// Each 2^31 offsets before the source's first record cost a segment until they are deleted.
+    private static let gapMax: Int64 = 1 << 44
+
+    package init(_ topic: MirroredTopic, partition: Int32) {
+        (self.topic, place) = (topic, TopicPartition(topic: topic.name, partition: partition))
+    }
+
+    package var fetchOffset: Int64 { step == .targetTail ? next - 1 : tail?.offset ?? next }
+    package var hasUnfetchedRecords: Bool { source.map { next < $0.stable } ?? true }
+    /// Whether the target has everything that was committed at the source when the copy started.
+    package var isCaughtUp: Bool { problem == nil && goal != nil && goal! <= copiedEnd ?? -1 }
+    package var lag: Int64? {
+        source.flatMap { source in copiedEnd.map { max(0, source.end - max($0, source.start)) } }
+    }
+
+    /// Whether waiting for this copy is no longer worthwhile.
+    package func hasFailed(patienceMs: Int64, at now: Instant) -> Bool {
+        problem != nil && (!mayRecover || now >= (failingSince ?? now).adding(milliseconds: patienceMs))
+    }
+
+    package mutating func takeWarnings() -> [String] {
+        defer { warnings = [] }
+        return warnings
+    }
+
+    // MARK: - Responses
+
+    package mutating func found(targetEnd end: Int64) {
+        (next, copiedEnd) = (end, end)
+        step = end == 0 ? .sourceRecords : .targetTail
+    }
+
+    package mutating func found(targetTail data: FetchResponse.PartitionData, at now: Instant) {
+        // Everything up to the end was deleted, so there is nothing to compare.
+        if data.errorCode == ErrorCode.offsetOutOfRange.rawValue { return step = .sourceRecords }
+        if data.errorCode != 0 { return failed(.broker(.of(data.errorCode), nil), "the target", at: now) }
+        let chunk = chunk(of: data)
+        guard chunk.hasBatch else { return }
+        do {
+            tail = try chunk.lastRecord(before: Offset(next))
+            // Before the first response from the source, the tail is the work of an earlier process.
+            if goal == nil { resumedAfter = tail?.timestamp }
+            step = .sourceRecords
+        } catch {
+            failed(.malformed("\(error)"), "the target", at: now)
+        }
+    }
+
+    /// After OFFSET_OUT_OF_RANGE.
+    package mutating func found(sourceStart start: Int64, at now: Instant) {
+        step = .sourceRecords
+        if let tail, tail.offset < start {
+            self.tail = nil
+        } else if start - next > Self.gapMax {
+            restart(
+                "the source starts at offset \(start); the limit is \(Self.gapMax)", isRetriable: false,
+                at: now)
+        } else if start > next {
+            if next > 0, !isSkipping {
+                warnings.append("the source deleted offsets \(next) to \(start - 1) before they were copied")
+            }
+            var run = MirrorRun(at: next)
+            isSkipping = !run.skip(to: start)
+            enqueue(run, epoch: nil)
+        } else {
+            sourceEndsEarly(at: now)
+        }
+    }
+
+    package mutating func found(records data: FetchResponse.PartitionData, at now: Instant, clock: Timestamp)
+    {
+        let diverging = data.divergingEpoch
+        if diverging.epoch >= 0, (0..<next).contains(diverging.endOffset) {
+            return diverge("the source truncated its log to offset \(diverging.endOffset)")
+        }
+        if diverging.epoch >= 0 { return lastSourceEpoch = -1 }
+        if data.errorCode == ErrorCode.offsetOutOfRange.rawValue {
+            // Kafka also says this about an epoch that it does not know.
+            if lastSourceEpoch >= 0 { lastSourceEpoch = -1 } else { step = .sourceStart }
+            return
+        }
+        if data.errorCode != 0 { return failed(.broker(.of(data.errorCode), nil), "the source", at: now) }
+        let chunk = chunk(of: data)
+        do {
+            let mirrored = try chunk.mirrored()
+            if let tail {
+                if data.highWatermark <= tail.offset { return sourceEndsEarly(at: now) }
+                guard chunk.hasBatch else { return }
+                let found = try chunk.lastRecord(before: Offset(tail.offset + 1))
+                let isCompactedAway = topic.tombstoneRetentionMs != nil && found?.offset != tail.offset
+                guard found == tail || isCompactedAway else {
+                    return diverge("the source has another record at offset \(tail.offset) than the target")
+                }
+                self.tail = nil
+            }
+            let stable = data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
+            (source, goal) = ((max(0, data.logStartOffset), stable, data.highWatermark), goal ?? stable)
+            if let removed = mirrored.firstRemoved, removed < goal! { warnOfTombstones(from: removed, clock) }
+            if !mirrored.run.isEmpty { enqueue(mirrored.run, epoch: mirrored.lastEpoch) }
+            if runs.isEmpty { succeeded() }
+        } catch {
+            var reason = "the source has a corrupt batch after offset \(next) (\(error))"
+            if case .badMagic(0...1) = error {
+                reason =
+                    "the source has records in a format older than Kafka 0.11 after offset \(next); delete them there"
+            }
+            restart(reason, isRetriable: false, at: now)
+        }
+    }
+
+    /// The first run is committed.
+    package mutating func written() -> MirrorRun {
+        copiedEnd = runs[0].end
+        succeeded()
+        return runs.removeFirst()
+    }
+
+    /// - Parameter side: `the source` or `the target`.
+    package mutating func failed(_ error: ClientError, _ side: String, at now: Instant) {
+        var isRetriable = error.isRetriable
+        // An earlier attempt or another process has appended the run.
+        if case .broker(.offsetOutOfRange, _) = error { isRetriable = true }
+        restart("\(side): \(error)", isRetriable: isRetriable, at: now)
+    }
+
+    // MARK: - State
+
+    private func chunk(of data: FetchResponse.PartitionData) -> FetchedChunk {
+        FetchedChunk(
+            place: place, bytes: data.records ?? [], from: Offset(next), before: nil,
+            highWatermark: Offset(data.highWatermark),
+            aborted: (data.abortedTransactions ?? []).map {
+                .init(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
+            })
+    }
+
+    private mutating func enqueue(_ run: MirrorRun, epoch: Int32?) {
+        runs.append(run)
+        (next, lastSourceEpoch) = (run.end, epoch ?? -1)
+    }
+
+    private mutating func succeeded() { (failures, failingSince, problem) = (0, nil, nil) }
+
+    /// The source may have changed meanwhile, so its last copied record is compared again.
+    private mutating func restart(_ reason: String, isRetriable: Bool, at now: Instant) {
+        (step, runs, tail, lastSourceEpoch) = (.targetEnd, [], nil, -1)
+        generation += 1
+        let since = failingSince ?? now
+        (failingSince, failures, mayRecover) = (since, failures + 1, isRetriable)
+        notBefore = now.adding(milliseconds: isRetriable ? 50 << Int64(min(failures, 5)) : 5000)
+        if !isRetriable || now >= since.adding(milliseconds: Self.silentRetriesMs) { problem = reason }
+    }
+
+    /// A leader that was just replaced can report this too. If the log grows again, its records are compared.
+    private mutating func sourceEndsEarly(at now: Instant) {
+        restart(
+            "the source's log ends before offset \(next), so it has lost records that the target has",
+            isRetriable: true, at: now)
+    }
+
+    private mutating func diverge(_ reason: String) {
+        (runs, hasDiverged, notBefore) = ([], true, .distantFuture)
+        generation += 1
+        problem = "\(reason); delete the topic on the target to copy it again, or promote it with --force"
+    }
+
+    /// Like any consumer, a mirror that lags by more than `delete.retention.ms` can miss tombstones.
+    private mutating func warnOfTombstones(from offset: Int64, _ clock: Timestamp) {
+        guard let after = resumedAfter, after >= 0, let retention = topic.tombstoneRetentionMs,
+            clock.milliseconds - after > retention
+        else { return }
+        resumedAfter = nil
+        warnings.append(
+            "the source compacted offset \(offset) before it was copied and may have removed tombstones, so deleted "
+                + "keys may remain on the target; to be certain, delete the topic on the target and copy it again"
+        )
+    }
+}

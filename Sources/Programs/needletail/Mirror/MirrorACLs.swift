@@ -1,0 +1,111 @@
+import Admin
+import Client
+import Messages
+import Metadata
+import Vocabulary
+
+/// Copies the source's ACLs, and then its changes. ACLs that only the target ever had stay.
+final class MirrorACLs {
+    private let source: MirrorCluster
+    private let target: MirrorCluster
+    private let report: MirrorReport
+    /// The source's ACLs as of the last complete copy.
+    private var copied: Set<ACLBinding>?
+
+    init(_ link: MirrorLink, report: MirrorReport) {
+        (source, target, self.report) = (
+            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), report
+        )
+    }
+
+    /// - Returns: how many ACLs the target lacked.
+    @discardableResult
+    func copy(validateOnly: Bool = false) throws -> Int {
+        guard let wanted = try describe(source), wanted != copied ?? [] else { return 0 }
+        guard let current = try describe(target) else {
+            throw MirrorError(
+                "the source has ACLs, but the target has no authorizer, so every client could read the copy; "
+                    + "set authorizer.class.name on the target, or pass --no-acls")
+        }
+        let missing = wanted.subtracting(copied ?? []).subtracting(current)
+        if copied == nil, case let extra = current.subtracting(wanted).count, extra > 0 {
+            report.warnOnce(
+                "the target has \(count(extra, "ACL")) that the source does not have; review them with 'needletail acl list'"
+            )
+        }
+        if validateOnly { return missing.count }
+        // Denials first, so that no client has more access in between than on the source.
+        for bindings in missing.sorted(by: { $0.permission == .deny && $1.permission != .deny }).chunks(
+            of: 5000)
+        {
+            for result in try target.call(ACLSession.creation(of: bindings), versions: 1...3).results {
+                try require(result.errorCode, result.errorMessage, target, needs: "alter")
+            }
+        }
+        for bindings in (copied ?? []).subtracting(wanted).sorted().chunks(of: 500) {
+            var request = DeleteAclsRequest()
+            request.filters = bindings.map(Self.filter)
+            for result in try target.call(request, versions: 1...3).filterResults {
+                try require(result.errorCode, result.errorMessage, target, needs: "alter")
+            }
+        }
+        copied = wanted
+        return missing.count
+    }
+
+    /// - Returns: nil if the cluster has no authorizer.
+    private func describe(_ cluster: MirrorCluster) throws -> Set<ACLBinding>? {
+        let any: Int8 = 1
+        var request = DescribeAclsRequest()
+        (request.resourceTypeFilter, request.patternTypeFilter, request.operation, request.permissionType) = (
+            any, any, any, any
+        )
+        (request.resourceNameFilter, request.principalFilter, request.hostFilter) = (nil, nil, nil)
+        let response = try cluster.call(request, versions: 1...3)
+        if response.errorCode == ErrorCode.securityDisabled.rawValue { return nil }
+        try require(response.errorCode, response.errorMessage, cluster, needs: "describe")
+        var found: Set<ACLBinding> = []
+        for resource in response.resources {
+            for acl in resource.acls {
+                guard let type = ACLResourceType(rawValue: resource.resourceType),
+                    let pattern = ACLPatternType(rawValue: resource.patternType),
+                    let operation = ACLOperation(rawValue: acl.operation),
+                    let permission = ACLPermission(rawValue: acl.permissionType)
+                else {
+                    report.warnOnce(
+                        "an ACL of \(acl.principal) for '\(resource.resourceName)' has a vendor's own type, and is not copied"
+                    )
+                    continue
+                }
+                found.insert(
+                    ACLBinding(
+                        resourceType: type, resourceName: resource.resourceName.exact, patternType: pattern,
+                        principal: acl.principal.exact,
+                        host: acl.host, operation: operation, permission: permission))
+            }
+        }
+        return found
+    }
+
+    private func require(_ code: Int16, _ message: String?, _ cluster: MirrorCluster, needs operation: String)
+        throws
+    {
+        if code == 0 { return }
+        let problem = brokerProblem(.of(code), message, needs: "\(operation) on the cluster")
+        throw MirrorError("\(cluster.side.rawValue): cannot copy ACLs: \(problem); or pass --no-acls")
+    }
+
+    private static func filter(for binding: ACLBinding) -> DeleteAclsRequest.DeleteAclsFilter {
+        var filter = DeleteAclsRequest.DeleteAclsFilter()
+        (filter.resourceTypeFilter, filter.resourceNameFilter) = (
+            binding.resourceType.rawValue, binding.resourceName.text
+        )
+        (filter.patternTypeFilter, filter.principalFilter) = (
+            binding.patternType.rawValue, binding.principal.text
+        )
+        (filter.hostFilter, filter.operation, filter.permissionType) = (
+            binding.host, binding.operation.rawValue, binding.permission.rawValue
+        )
+        return filter
+    }
+}

@@ -1,0 +1,203 @@
+import Admin
+import ArgumentParser
+import Client
+import ClientRuntime
+import Messages
+import Metadata
+import Records
+import Vocabulary
+
+struct MirrorPromote: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "promote", abstract: "End mirroring, and make topics writable.",
+        discussion: """
+            Stop the topics' producers and consumers on the source first. This command copies the last records and \
+            group offsets, and refuses if the source still changes. A promotion cannot be undone.
+
+            Examples:
+              needletail mirror promote --all --from kafka:9092
+              needletail mirror promote orders 'payments.*' --from kafka:9092 --dry-run
+              needletail mirror promote --all --force
+            """)
+
+    @Argument(help: ArgumentHelp("The topics to promote.", valueName: "regex")) var topics: [String] = []
+    @Flag(help: "Promote all mirrored topics.") var all: Bool = false
+    @OptionGroup var source: SourceOptions
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var groups: MirrorGroupOptions
+
+    @Option(help: ArgumentHelp("How long the source must have no new records or commits.", valueName: "time"))
+    var quietFor: TimeSpan = TimeSpan(milliseconds: 5000)
+
+    @Flag(
+        help:
+            "Do not contact the source, for when it is lost. Records and offsets that were not copied are given up."
+    )
+    var force: Bool = false
+
+    @Flag(help: "Copy and check everything, but do not promote.") var dryRun: Bool = false
+
+    func validate() throws {
+        guard topics.isEmpty == all else { throw ValidationError("Name the topics, or pass --all.") }
+        guard force || source.isGiven else {
+            throw ValidationError(
+                "Name the source cluster with --from HOST:PORT, or pass --force if it is lost.")
+        }
+        if quietFor.milliseconds < 2000 { throw ValidationError("--quiet-for must be at least 2s.") }
+        _ = try NameFilter(included: topics, excluded: [])
+    }
+
+    func run() throws {
+        try runMirrorCommand {
+            let link = try MirrorLink(source: force ? nil : source, target: connection)
+            try link.connect()
+            let filter = try NameFilter(included: topics, excluded: [])
+            var inventory = try MirrorInventory(link, selecting: filter)
+            let known = inventory.topics.filter { $0.isMirror || $0.state == .promoted }
+            let mirror = force ? "mirrored topic" : "mirror of this source"
+            if let pattern = filter.unmatched(by: known.map(\.name)).first {
+                throw MirrorError("no \(mirror) matches '\(pattern)'")
+            }
+            if known.isEmpty {
+                throw MirrorError("the target has no \(mirror); run 'needletail mirror --from' first")
+            }
+            var ends: [TopicPartition: Int64] = [:]
+            if !force { ends = try finishCopy(link, &inventory, filter) }
+            let mirrors = inventory.topics.filter(\.isMirror)
+            for topic in inventory.topics where topic.state == .promoted {
+                print("\(topic.name) is already promoted")
+            }
+            if dryRun { return mirrors.forEach { print("would promote \($0.name)") } }
+            link.copy([])
+            try promote(mirrors, MirrorCluster(link: link, side: .target))
+            guard !ends.isEmpty else { return }
+            if let place = try MirrorCluster(link: link, side: .source).offsets(of: Array(ends.keys)).first(
+                where: { $0.value != ends[$0.key] })?.key
+            {
+                throw MirrorError(
+                    "\(place) got records on the source during the promotion; those from offset \(ends[place]!) on were not copied"
+                )
+            }
+        }
+    }
+
+    /// - Returns: the end offsets, which both clusters have.
+    private func finishCopy(_ link: MirrorLink, _ inventory: inout MirrorInventory, _ filter: NameFilter)
+        throws -> [TopicPartition: Int64]
+    {
+        let report = MirrorReport()
+        func requireNoProblems() throws {
+            if !report.problems.isEmpty { throw MirrorError("nothing was promoted") }
+        }
+        let topics = MirrorTopics(link, report: report)
+        if try topics.addPartitions(to: inventory.topics) {
+            inventory = try MirrorInventory.settled(
+                link, selecting: filter, failedCount: inventory.topics.count { $0.state == .new })
+        }
+        inventory.topics.filter(\.isMirror).compactMap(\.refusal).forEach(report.problem)
+        for topic in inventory.topics where !topic.isMirror && topic.state != .promoted {
+            report.warnOnce("topic \(topic.name) is not mirrored")
+        }
+        for topic in inventory.topics where topic.lacksPartitions {
+            report.problem("topic \(topic.name) has more partitions on the source")
+        }
+        try requireNoProblems()
+        link.copy(inventory.mirrored)
+        try link.catchUp(every: 5000) { report.progress(link.copier, groupCount: 0) }
+        report.problems(of: link.copier.copies)
+        try requireNoProblems()
+
+        let ends = link.copiedEnds
+        let groups = try groups.filter().map { MirrorGroups(link, selecting: $0) }
+        let before = try groups?.copy(upTo: ends, isFinal: true) ?? []
+        try topics.trim(inventory)
+        if !ends.isEmpty { try link.wait(milliseconds: quietFor.milliseconds) }
+        let after = try groups?.copy(upTo: ends, isFinal: true) ?? []
+        let sourceEnds = try MirrorCluster(link: link, side: .source).offsets(of: Array(ends.keys))
+        for name in Set(sourceEnds.filter { $0.value != ends[$0.key] }.map(\.key.topic)).sorted() {
+            report.problem(
+                "topic \(name) has new records or an open transaction on the source; stop its producers")
+        }
+        check(before, after, ends, report)
+        try requireNoProblems()
+        return ends
+    }
+
+    private func check(
+        _ before: [MirrorGroups.Group], _ after: [MirrorGroups.Group], _ ends: [TopicPartition: Int64],
+        _ report: MirrorReport
+    ) {
+        let earlier = Dictionary(before.map { ($0.name.exact, $0.offsets.mapValues(\.offset)) }) { $1 }
+        for group in after {
+            let hasMoved = earlier[group.name.exact] != group.offsets.mapValues(\.offset)
+            // Its members may have processed records that they have not committed yet.
+            if hasMoved
+                || group.hasMembersAtSource
+                    && group.offsets.contains(where: { $0.value.offset < ends[$0.key]! })
+            {
+                report.problem(
+                    "group \(group.name) is still consuming on the source; stop its consumers, or skip it with --exclude-group"
+                )
+            } else if let problem = group.problem {
+                report.problem("group \(group.name): \(problem); solve that, or skip it with --exclude-group")
+            } else if let place = group.aheadOnTarget.min() {
+                report.warnOnce(
+                    "group \(group.name) has consumed more of \(place) on the target than on the source, and keeps its offsets"
+                )
+            }
+        }
+    }
+
+    private func promote(_ mirrors: [MirrorInventory.Topic], _ target: MirrorCluster) throws {
+        for batch in mirrors.chunks(of: MirrorCluster.itemsPerRequest) {
+            var request = IncrementalAlterConfigsRequest()
+            request.resources = batch.flatMap { topic in
+                let origin = topic.targetConfigs[MirrorConfig.source]!.value
+                return AdminRequests.alterTopicConfigs(
+                    topic.name, set: [(MirrorConfig.promoted, origin)], delete: [MirrorConfig.source]
+                ).resources
+            }
+            for result in try target.call(request).responses where result.errorCode != 0 {
+                let problem = brokerProblem(
+                    .of(result.errorCode), result.errorMessage, needs: "alter-configs on the topic")
+                throw MirrorError("topic \(result.resourceName): \(problem)")
+            }
+            try awaitWritable(batch, target)
+            for topic in batch { print("promoted \(topic.name)") }
+        }
+    }
+
+    /// A producer does not retry a read-only topic's error, so each leader must know of the promotion before clients
+    /// start. The probe is a mirrored batch at an offset that no log has, which both kinds of topic refuse.
+    private func awaitWritable(_ topics: [MirrorInventory.Topic], _ target: MirrorCluster) throws {
+        var probe = MirrorRun(at: 1 << 61)
+        probe.skip(to: probe.start + 1)
+        let ids = Dictionary(uniqueKeysWithValues: topics.map { ($0.name, $0.target!.id) })
+        let places = topics.flatMap { topic in
+            topic.target!.partitions.indices.map { TopicPartition(topic: topic.name, partition: Int32($0)) }
+        }
+        try target.retrying {
+            let view = try target.metadata()
+            // A leader that is elected later has the new config.
+            let calls = try target.byLeader(places.filter { view[$0]?.leader ?? .none != .none }, view).map {
+                leader, places in
+                let runs = places.map {
+                    (topic: $0.topic, id: ids[$0.topic]!, partition: $0.partition, bytes: probe.bytes)
+                }
+                return (
+                    call: MirrorRequests.produce(runs, timeoutMs: target.link.timeoutMs) as any ClientCall,
+                    to: Cluster.Target.broker(leader)
+                )
+            }
+            for result in try target.link.send(calls, at: .target) {
+                let codes = try result.get().read(as: ProduceResponse.self).responses.flatMap(
+                    \.partitionResponses
+                ).map(\.errorCode)
+                if codes.contains(ErrorCode.offsetOutOfRange.rawValue) {
+                    throw ClientError.broker(
+                        .leaderNotAvailable, "the topics are promoted, but a leader does not know it yet")
+                }
+            }
+        }
+    }
+}
