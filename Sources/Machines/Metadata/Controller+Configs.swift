@@ -85,7 +85,7 @@ extension Controller {
             guard let id = Int32(resource.name), String(id) == resource.name else {
                 throw MetadataError(.invalidRequest, "Invalid broker name \(resource.name)")
             }
-            if image.brokers[BrokerID(id)] == nil {
+            if image.node(BrokerID(id)) == nil {
                 throw MetadataError(.brokerIdNotRegistered, "No node with id \(id) found.")
             }
         case .brokerLogger:

@@ -177,7 +177,7 @@ extension Controller {
 
     /// What a topic made without being described looks like. Kafka's own topics have parameters of their own.
     @_optimize(none)
-    private func defaults(of name: String) -> NewTopic {
+    package func defaults(of name: String) -> NewTopic {
         guard let prefix = InternalTopic(named: name)?.propertyPrefix else { return NewTopic(name: name) }
         var values: [(name: String, value: String?)] = [
             ("compression.type", "producer"), ("segment.bytes", configs.text("\(prefix).segment.bytes")),
