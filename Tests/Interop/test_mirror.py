@@ -43,7 +43,12 @@ def test_records_keep_their_offsets_in_every_kind_of_topic(pair):
     source, target = pair
     source.create("plain", [[1], [1]])
     for index, codec in enumerate(["none", "gzip", "snappy", "lz4", "zstd"]):
-        send(source, "plain", [*numbered(index * 50, index * 50 + 50), (None, b""), (b"", None)], **{"compression.type": codec})
+        send(
+            source,
+            "plain",
+            [*numbered(index * 50, index * 50 + 50), (None, b""), (b"", None)],
+            **{"compression.type": codec},
+        )
     source.create("stamped", config={"message.timestamp.type": "LogAppendTime"})
     send(source, "stamped", numbered(0, 10))
 
@@ -57,7 +62,12 @@ def test_records_keep_their_offsets_in_every_kind_of_topic(pair):
     result(admin.delete_records([TopicPartition("emptied", 0, 10)]))
 
     source.create("compacted", config=COMPACTED)
-    send(source, "compacted", [(b"k%d" % (n % 7 if n % 30 else n), b"%d" % n) for n in range(200)], **{"batch.num.messages": 10})
+    send(
+        source,
+        "compacted",
+        [(b"k%d" % (n % 7 if n % 30 else n), b"%d" % n) for n in range(200)],
+        **{"batch.num.messages": 10},
+    )
     send(source, "compacted", [(b"k1", None)])
     eventually(lambda: len(rows(source, "compacted")[0]) == 13, 30, what="compaction")
 
@@ -186,7 +196,9 @@ def test_topics_configs_and_offsets_follow_the_source(new_cluster, tmp_path):
         inherited = {"retention.ms": "-1", "max.message.bytes": "3000000", "segment.ms": "60000"}
         assert inherited.items() <= configs(target, "t").items() and "mirror.source" not in configs(source, "t")
 
-        source.tool("topic", "alter", "t", "--partitions", 2, "--config", "retention.ms=1", "--delete-config", "segment.ms")
+        source.tool(
+            "topic", "alter", "t", "--partitions", 2, "--config", "retention.ms=1", "--delete-config", "segment.ms"
+        )
         source.create("later")
         source.write("t", {0: [b"a", b"b"], 1: [b"c"]})
         source.write("later", {0: [b"d"]})
@@ -212,7 +224,9 @@ def test_a_target_with_other_data_is_refused(pair, new_cluster):
         cluster.create("taken")
     source.create("free")
     target.write("taken", {0: [b"own"]})
-    assert "topic taken: the target has a topic of that name with other data" in mirror(source, target, "--once", code=1)
+    assert "topic taken: the target has a topic of that name with other data" in mirror(
+        source, target, "--once", code=1
+    )
     assert list(target.topics()) == ["taken"]
     assert "cannot become a mirror" in target.tool("topic", "alter", "taken", "--config", "mirror.source=a/b", code=1)
     assert "other data" in mirror(target, target, "--once", code=1)

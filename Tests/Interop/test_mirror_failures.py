@@ -25,7 +25,9 @@ def mirrored_batch(offset, values):
 def test_the_copy_is_exact_after_kills_of_the_mirror_and_of_brokers(new_cluster, tmp_path):
     source, target = new_cluster().start(), new_cluster().start()
     source.create("t")
-    producer = Producer(source.client_config({"enable.idempotence": True, "compression.type": "lz4", "batch.size": 20_000}))
+    producer = Producer(
+        source.client_config({"enable.idempotence": True, "compression.type": "lz4", "batch.size": 20_000})
+    )
     for number in range(30_000):
         producer.produce("t", b"%d" % number * 20, partition=number % 3)
     assert producer.flush(60) == 0

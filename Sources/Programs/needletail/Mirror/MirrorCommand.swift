@@ -92,6 +92,7 @@ struct MirrorCopy: ParsableCommand {
     }
 
     func run() throws {
+        if !dryRun { try connection.target().allow(.change) }
         try runMirrorCommand {
             let link = try MirrorLink(source: source, target: connection, bytesPerSecond: maxRate?.bytes)
             let report = MirrorReport(asJSON: json)

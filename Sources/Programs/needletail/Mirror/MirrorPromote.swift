@@ -48,6 +48,7 @@ struct MirrorPromote: ParsableCommand {
     }
 
     func run() throws {
+        try connection.target().allow(force && !dryRun ? .destructive : .change)
         try runMirrorCommand {
             let link = try MirrorLink(source: force ? nil : source, target: connection)
             try link.connect()

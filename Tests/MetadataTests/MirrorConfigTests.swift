@@ -1,0 +1,23 @@
+import HashTreeCollections
+import Metadata
+import Testing
+import Vocabulary
+
+struct MirrorConfigTests {
+    @Test(arguments: MirrorConfig.names)
+    func `a mirror config needs a level that every broker understands`(name: String) throws {
+        var cluster = try Cluster.of(1)
+        try cluster.restart(1)
+        func create(at level: MetadataVersion) throws -> Bool {
+            let update = FeatureUpdate(
+                name: MetadataVersion.feature, level: level.rawValue, allowsDowngrade: false)
+            try cluster.run(.updateFeatures([update], validateOnly: false))
+            var topic = NewTopic(name: "t", assignments: [(0, [1])])
+            topic.configs = [(name, "cluster/topic")]
+            _ = try? cluster.create(topic)
+            return cluster.image.topicIDs["t"] != nil
+        }
+        #expect(try !create(at: .security))
+        #expect(try create(at: .rolesAndMirrors))
+    }
+}
