@@ -12,6 +12,8 @@ package final class Cluster {
     package let network: SimulatedNetwork
     package let workload: Workload
     package private(set) var nodes: [SimulatedNode] = []
+    /// So many nodes, from the first on, have no broker role.
+    var controllerOnlyCount = 0
     package private(set) var clients: [ZnodeClient] = []
     package let kafka: KafkaWorkload
     package private(set) var kafkaClients: [KafkaClient] = []
@@ -72,11 +74,13 @@ package final class Cluster {
     @discardableResult
     package func addKafkaClient(port: UInt16, isWorker: Bool = false, line: Int32? = nil) -> KafkaClient {
         let client = KafkaClient(
-            number: kafkaClients.count + 1, workload: kafka, network: network, servers: nodes.map(\.host),
+            number: kafkaClients.count + 1, workload: kafka, network: network, servers: brokerNodes.map(\.host),
             port: port, isWorker: isWorker, line: line)
         kafkaClients.append(client)
         return client
     }
+
+    var brokerNodes: ArraySlice<SimulatedNode> { nodes.dropFirst(controllerOnlyCount) }
 
     package func node(_ number: Int) -> SimulatedNode { nodes[number - 1] }
 

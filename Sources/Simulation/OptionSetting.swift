@@ -29,6 +29,7 @@ package struct OptionSetting {
         all["faults"] = { $0.faults.choose(named: $1) ? () : nil }
         all["voters"] = number(\.voters, min: 1)
         all["brokers"] = number(\.brokers, min: 1)
+        all["separateControllers"] = plain(\.hasSeparateControllers)
         all["disks"] = number(\.disks, min: 1)
         all["dataLoops"] = number(\.dataLoops, min: 1)
         all["preemptOnceIn"] = number(\.preemptOnceIn)

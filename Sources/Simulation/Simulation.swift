@@ -41,6 +41,7 @@ package final class Simulation {
         options.faults.electionTimeoutMs = options.electionTimeoutMs
         options.faults.rotting = Array(options.faults.rotting.filter { $0 <= options.voters }.prefix((options.voters - 1) / 2))
         options.fitOperatorFaults()
+        options.fitSeparateControllers()
         options.fitCompaction()
         // A leader tells by its own clock how long a node lives.
         if options.faults.kinds.contains(.skewClock) { options.workload.ttlNodes = 0 }

@@ -6,6 +6,8 @@ package struct SimulationOptions: Sendable {
     package var brokers: Int
     /// How many of the brokers vote at first; the others observe.
     package var voters: Int
+    /// The voters are controller-only nodes, and three brokers follow them. No seed draws this.
+    package var hasSeparateControllers = false
     package var network: NetworkOptions
     package var workload: WorkloadOptions
     package var faults: FaultOptions
@@ -96,6 +98,15 @@ package struct SimulationOptions: Sendable {
         properties = ["log.scrub.interval.ms": "3600000"]
     }
 
+    /// Drops the faults that need the voters to be brokers, or an older metadata.version.
+    mutating func fitSeparateControllers() {
+        guard hasSeparateControllers else { return }
+        voters = min(voters, 3)
+        (brokers, startsAtInitialVersion) = (voters + 3, false)
+        faults.rotting = Array(faults.rotting.filter { $0 <= voters }.prefix((voters - 1) / 2))
+        faults.operations.faults.removeAll { [.upgrade, .majorityLoss, .lateWitness].contains($0) }
+    }
+
     /// For the message of a failed run.
     package var description: String {
         "brokers \(brokers) with \(disks) disks each, voters \(voters), \(workload.clients) ZooKeeper clients, \(workload.kafka.clients) Kafka clients, \(workload.kafka.workers) \(workload.kafka.isClassic ? "classic " : "")workers, \(workload.kafka.transactors) transactors\(workload.kafka.isIdempotent ? workload.kafka.isPipelined ? " (idempotent, pipelined)" : " (idempotent)" : "")\(workload.kafka.isBalanced ? " (balanced)" : ""), faults "
@@ -103,6 +114,7 @@ package struct SimulationOptions: Sendable {
             + " every \(faults.gapMs) ms for \(faultyMs) ms, election timeout \(electionTimeoutMs) ms, snapshot after "
             + "\(snapshotBytes) bytes, latency \(network.latencyMicroseconds) us, syncs \(syncMicroseconds) us, cold reads \(coldReadPercent) %, window \(network.windowBytes) bytes"
             + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue)), properties \(properties)"
+            + (hasSeparateControllers ? ", separate controllers" : "")
             + (isSecured ? ", secured" : "") + (workload.compaction.isEnabled ? ", \(workload.compaction)" : "")
     }
 }

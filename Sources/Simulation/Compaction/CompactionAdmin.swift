@@ -53,7 +53,7 @@ final class CompactionAdmin: ClientDriver {
     private func creation(of policy: CompactionOptions.Policy) -> CreateTopicsRequest {
         var topic = CreateTopicsRequest.CreatableTopic()
         (topic.name, topic.numPartitions) = (policy.topic, 1)
-        topic.replicationFactor = Int16(min(options.replicas.upperBound, cluster.nodes.count))
+        topic.replicationFactor = Int16(min(options.replicas.upperBound, cluster.brokerNodes.count))
         topic.configs = options.topicConfigs(policy).map { name, value in
             var config = CreateTopicsRequest.CreatableTopicConfig()
             (config.name, config.value) = (name, value)
@@ -66,7 +66,8 @@ final class CompactionAdmin: ClientDriver {
 
     private func reassignment(of name: String) -> AlterPartitionReassignmentsRequest {
         let count = Int.random(in: options.replicas, using: &world.workload)
-        let brokers = Array(cluster.nodes.map(\.id.value).shuffled(using: &world.workload).prefix(count))
+        let brokers = Array(
+            cluster.brokerNodes.map(\.id.value).shuffled(using: &world.workload).prefix(count))
         var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
         partition.replicas = world.workload.once(in: 8) ? nil : brokers
         world.note(.world, "reassigning", text: "\(name) to \(partition.replicas ?? [])")

@@ -17,6 +17,7 @@ enum SimulatedBroker {
 
     /// Builds the cluster that the options ask for: machines with formatted disks, clients, an operator. Nothing runs yet.
     static func build(_ cluster: Cluster, _ options: SimulationOptions) {
+        if options.hasSeparateControllers { cluster.controllerOnlyCount = options.voters }
         for _ in 0..<options.brokers {
             cluster.addNode(disks: options.disks) { try boot($0, options, now: $1, seed: $2) }
         }
@@ -80,6 +81,8 @@ enum SimulatedBroker {
         config.endpoints = [.init(listener: "PLAINTEXT", host: address(node.number), port: Int32(kafkaPort))]
         if options.workload.kafka.isBalanced { config.requestForwarding = .always }
         config.quorum.mayVote = node.number <= options.voters
+        config.quorum.hasBrokerRole = !(options.hasSeparateControllers && config.quorum.mayVote)
+        if config.isControllerOnly { config.endpoints = [] }
         config.quorum.endpoint = .init(
             listener: "CONTROLLER", host: address(node.number), port: Int32(quorumPort))
         config.quorum.places = (1...options.voters).filter { $0 != node.number }.map {

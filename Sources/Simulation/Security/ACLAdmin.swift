@@ -48,7 +48,7 @@ final class ACLAdmin: ClientDriver {
     private var topicCreation: CreateTopicsRequest {
         var topic = CreateTopicsRequest.CreatableTopic()
         (topic.name, topic.numPartitions) = (AccessChecker.topic, 1)
-        topic.replicationFactor = Int16(min(replicas, cluster.nodes.count))
+        topic.replicationFactor = Int16(min(replicas, cluster.brokerNodes.count))
         var request = CreateTopicsRequest()
         (request.topics, request.timeoutMs) = ([topic], 1000)
         return request
