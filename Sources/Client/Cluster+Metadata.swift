@@ -8,6 +8,13 @@ extension Cluster {
         if metadata.freshUntil <= now, viewAge > 0 { metadata.isWanted = true }
         guard metadata.isWanted, !metadata.isAsking, metadata.notBefore <= now else { return }
         metadata.isWanted = false
+        if settings.usesControllers {
+            metadata.isAsking = true
+            return send(controllersCall, to: .any, token: Self.metadataToken, at: now)
+        }
+        if viewAge == 0, let endpoint = controllerListener {
+            return unreachable = "\(endpoint) is a controller listener; use a broker's address, or --bootstrap-controller"
+        }
         metadata.isAsking = true
         var request = MetadataRequest()
         request.allowAutoTopicCreation = settings.allowsTopicCreation
@@ -30,6 +37,7 @@ extension Cluster {
         _ frame: RawSpan, bodyAt: Int, version: Int16, at now: Instant
     ) throws(ClientError) {
         metadata.isAsking = false
+        if settings.usesControllers { return try takeControllers(frame, bodyAt: bodyAt, version: version, at: now) }
         var at = bodyAt
         let response: MetadataResponse
         do throws(WireError) { response = try MetadataResponse(frame, &at, version: version) } catch {

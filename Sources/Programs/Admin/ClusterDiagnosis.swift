@@ -7,6 +7,8 @@ package struct ClusterDiagnosis {
     /// What the brokers reported.
     package struct Facts {
         package var clusterID = ""
+        /// The source was a controller listener, which describes neither brokers nor topics.
+        package var isQuorumOnly = false
         /// All registered brokers.
         package var brokers: [Int32] = []
         package var fenced: [Int32] = []
@@ -63,6 +65,12 @@ package struct ClusterDiagnosis {
         checkBrokers(assigned: Set(partitions.flatMap(\.state.replicas)))
         checkPartitions(partitions)
         checkInternalTopics()
+        if facts.isQuorumOnly {
+            notes.append(
+                Finding(
+                    code: "quorum_only", message: "Brokers and partitions were not checked.",
+                    remedy: "Run 'needletail cluster status' with a broker's address in --bootstrap."))
+        }
         if facts.metadataVersion < facts.supportedMetadataVersion {
             notes.append(
                 Finding(
@@ -88,6 +96,7 @@ package struct ClusterDiagnosis {
         let now = quorum.currentVoters.map(\.lastFetchTimestamp).max() ?? -1
         for voter in quorum.currentVoters {
             let id = voter.replicaId
+            let role = facts.brokers.contains(id) ? "broker" : "node"
             let isSilent = now - voter.lastFetchTimestamp > Self.silentMaxMs
             if isSilent { silentVoters.append(id) }
             if let latest = quorum.latestReplica(of: id),
@@ -95,22 +104,26 @@ package struct ClusterDiagnosis {
                 now - latest.lastFetchTimestamp <= Self.silentMaxMs
             {
                 add(
-                    "replaced_voter", "Broker \(id) runs on a new disk, but its vote belongs to the old one.",
+                    "replaced_voter",
+                    "\(role == "broker" ? "Broker" : "Node") \(id) runs on a new disk, but its vote belongs to the old one.",
                     "It takes over the vote when it has caught up. If it does not, run "
                         + "'needletail cluster remove-voter \(id)' and "
                         + "'needletail cluster add-voter \(id) --endpoint HOST:PORT'.")
             } else if isSilent {
                 add(
                     "dead_voter", "Voter \(id) does not respond to the quorum leader.",
-                    "Start broker \(id); on a new disk, run \(formatCommand) first. "
+                    "Start \(role) \(id); on a new disk, run \(formatCommand) first. "
                         + "If it is permanently gone, run 'needletail cluster unregister \(id)'.")
             } else if voter.logEndOffset < quorum.highWatermark,
                 now - voter.lastCaughtUpTimestamp > Self.silentMaxMs
             {
+                // A new leader knows no offset of a voter that has not responded to it.
                 add(
                     "lagging_voter",
-                    "Voter \(id) is at metadata offset \(voter.logEndOffset) of \(quorum.highWatermark).",
-                    "Do not stop another voter until it has caught up. If it does not, check its disk and network."
+                    voter.logEndOffset > 0
+                        ? "Voter \(id) is at metadata offset \(voter.logEndOffset) of \(quorum.highWatermark)."
+                        : "Voter \(id) has not yet confirmed any of the metadata log to the quorum leader.",
+                    "Do not stop another voter until it has caught up. If it does not, check that it runs, and its disk and network."
                 )
             }
         }
@@ -119,7 +132,9 @@ package struct ClusterDiagnosis {
                 Finding(
                     code: "few_voters",
                     message: "With fewer than 3 voters, the quorum cannot survive the loss of one.",
-                    remedy: "Run 'needletail cluster add-voter ID --endpoint HOST:PORT' for more brokers."))
+                    remedy:
+                        "Run 'needletail cluster add-voter ID --endpoint HOST:PORT' for more brokers or controllers."
+                ))
         }
     }
 

@@ -4,30 +4,34 @@ import Client
 
 /// Where a broker's HTTP is, for wishes that Kafka's protocol has no words for.
 struct HTTPOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("A broker's HTTP listener. Without http:// or https://, it uses TLS if --command-config does.", valueName: "host:port"))
-    var http = "127.0.0.1:8080"
+    @Option(help: ArgumentHelp("A broker's HTTP listener. Without http:// or https://, it uses TLS if the profile or --command-config does. (default: the profile's, or 127.0.0.1:8080)", valueName: "host:port"))
+    var http: String?
 
-    @OptionGroup var config: CommandConfigOption
+    @OptionGroup private var source: CommandConfigOption
 
     @Option(help: ArgumentHelp("Request timeout.", valueName: "ms"))
     var requestTimeout: Int64 = 30_000
 
-    private var scheme: String? { ["http://", "https://"].first(where: http.hasPrefix) }
-    private var place: HostAndPort? { HostAndPort(argument: String(http.dropFirst(scheme?.count ?? 0).prefix { $0 != "/" })) }
-
     func validate() throws {
-        if place == nil { throw ValidationError("'\(http)' is not host:port.") }
+        if let http, !ProfilePort.http.accepts(http) { throw ValidationError("'\(http)' is not host:port.") }
         if requestTimeout < 1 { throw ValidationError("--request-timeout must be at least 1.") }
     }
 
     /// - Throws: `ExitCode` after its line was printed.
     func post(_ path: String) throws -> String {
+        let config = source.with(address: self.http)
+        let http = try self.http ?? config.profileAddress(.http) ?? "127.0.0.1:8080"
+        try TargetCheck(config, address: http).allow(.change)
+        let scheme = ["http://", "https://"].first(where: http.hasPrefix)
+        guard let place = HostAndPort(argument: String(http.dropFirst(scheme?.count ?? 0).prefix { $0 != "/" })) else {
+            throw Failure.failed("'\(http)' is not host:port; pass a broker's HTTP listener with --http")
+        }
         let client = try config.load()
         let usesTLS = scheme.map { $0 == "https://" } ?? client.securityProtocol.usesTLS
         // Unlike SCRAM, HTTP sends the password itself, so without TLS that takes an explicit http://.
         let withholdsCredentials = client.credentials != nil && !usesTLS && scheme == nil
         let (status, body) = try HTTPPost.send(
-            to: Endpoint(host: place!.host, port: Int32(place!.port)), path, tls: usesTLS ? client.requiredTLS() : nil,
+            to: Endpoint(host: place.host, port: Int32(place.port)), path, tls: usesTLS ? client.requiredTLS() : nil,
             authorization: withholdsCredentials ? nil : client.credentials?.httpAuthorization(), timeoutMs: requestTimeout)
         if status == 401 || status == 403 {
             let remedy = withholdsCredentials ? "to send the credentials unencrypted, use --http http://\(http)" : "check the credentials in --command-config"

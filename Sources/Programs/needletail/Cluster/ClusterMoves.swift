@@ -105,7 +105,7 @@ struct ClusterRebalance: ParsableCommand {
 
 struct ClusterUnregister: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "unregister", abstract: "Remove a stopped broker from the cluster.",
+        commandName: "unregister", abstract: "Remove a stopped broker or controller from the cluster.",
         discussion: """
             Drain and stop the broker first. Replicas that are still assigned to it stay assigned, with a warning.
             Its vote in the quorum is removed too, even if the broker is not registered.
@@ -115,13 +115,14 @@ struct ClusterUnregister: ParsableCommand {
             """)
 
     @Argument(help: "The broker's node.id.") var id: Int32
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
 
     func run() throws {
         let session = try AdminSession(connection)
         // First, because without a quorum a dead broker is never fenced and would seem to run.
         let voter = try QuorumView(session).partition.voter(id)
-        let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
+        // The server checks too, and it alone knows of controller-only nodes.
+        let brokers = session.usesControllers ? [] : try session.describeNodes().brokers
         if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) is still running; stop it first") }
         let view = try asking { try session.refresh(topics: nil) }
         var request = UnregisterBrokerRequest()

@@ -39,7 +39,7 @@ struct ClusterRecover: ParsableCommand {
             try requireNoPossibleQuorum(recovery)
             for voter in recovery.reachableVoters {
                 complain(
-                    "warning: voter \(voter.id) accepts connections at \(voter.host):\(voter.port). Stop it. "
+                    "warning: voter \(voter.id) accepts connections at \(hostAndPort(voter.host, voter.port)). Stop it. "
                         + "If it was recovered already, recovering this broker too splits the cluster in two."
                 )
             }
@@ -58,7 +58,7 @@ struct ClusterRecover: ParsableCommand {
     private func requireNoPossibleQuorum(_ recovery: OfflineRecovery) throws {
         let (plan, running) = (recovery.plan, recovery.reachableVoters)
         guard plan.wasVoter, !running.isEmpty, running.count + 1 > plan.voterCount / 2 else { return }
-        let names = running.map { "\($0.id)@\($0.host):\($0.port)" }.joined(separator: ", ")
+        let names = running.map { "\($0.id)@\(hostAndPort($0.host, $0.port))" }.joined(separator: ", ")
         throw Failure.failed(
             "nothing was changed: this broker and the running voters (\(names)) are a majority. "
                 + "If they have their data, or one was recovered already, start this broker instead. "
@@ -81,7 +81,7 @@ struct ClusterRecover: ParsableCommand {
     }
 
     private func summary(of plan: QuorumRecovery.Plan, survivor: Int32) -> [String] {
-        let voters = plan.lostVoters.map { "\($0.id)@\($0.host):\($0.port)" }
+        let voters = plan.lostVoters.map { "\($0.id)@\(hostAndPort($0.host, $0.port))" }
         var lines = [
             "Recovery makes broker \(survivor) the only voter of cluster \(plan.clusterID).",
             "Voters to remove: \(voters.isEmpty ? "none" : voters.joined(separator: ", ")).",

@@ -10,14 +10,14 @@ struct ClusterStatus: ParsableCommand {
         commandName: "status", abstract: "Summarize the cluster and list each problem with its remedy.",
         discussion: """
             Exits with 1 if a broker is fenced, a voter does not respond, or a partition or the quorum has \
-            no leader.
+            no leader. With --bootstrap-controller, it checks only the quorum.
 
             Examples:
               needletail cluster status
               needletail cluster status --json
             """)
 
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
     @Flag(help: "Print JSON.") var json = false
 
     func run() throws {
@@ -28,9 +28,10 @@ struct ClusterStatus: ParsableCommand {
         let partitions = facts.topics.values.flatMap(\.partitions)
         let (fenced, silent) = (facts.fenced, diagnosis.silentVoters)
         let (leaderless, underReplicated) = (diagnosis.leaderless, diagnosis.underReplicated)
+        // A controller listener describes neither brokers nor topics.
+        let unchecked = facts.isQuorumOnly ? Self.brokerFields : []
         if json {
-            print(
-                JSON.object([
+            let fields: [(String, JSON)] = [
                     ("clusterId", .string(facts.clusterID)), ("controller", .int(Int64(survey.controller))),
                     ("brokers", .int(Int64(facts.brokers.count))), ("fencedBrokers", .ints(fenced)),
                     ("quorumLeader", .int(Int64(facts.quorum?.leaderId ?? -1))),
@@ -40,22 +41,24 @@ struct ClusterStatus: ParsableCommand {
                     ("leaderlessPartitions", .int(Int64(leaderless))), ("underReplicatedPartitions", .int(Int64(underReplicated))),
                     ("underMinIsrPartitions", .int(Int64(diagnosis.underMinISR))), ("metadataVersion", .int(Int64(facts.metadataVersion))),
                     ("problems", objects(diagnosis.problems)), ("notes", objects(diagnosis.notes)),
-                ]))
+            ]
+            print(JSON.object(fields.map { ($0, unchecked.contains($0) ? .null : $1) }))
         } else {
             print("cluster     \(facts.clusterID)")
-            print("brokers     \(count(facts.brokers.count, "broker"))\(list(fenced, "fenced"))")
+            if !facts.isQuorumOnly { print("brokers     \(count(facts.brokers.count, "broker"))\(list(fenced, "fenced", "broker"))") }
             if let quorum = facts.quorum {
                 print(
                     "quorum      leader \(quorum.leaderId), epoch \(quorum.leaderEpoch), "
-                        + "\(count(voters.count, "voter"))\(list(silent, "silent"))")
+                        + "\(count(voters.count, "voter"))\(list(silent, "silent", silent.allSatisfy(facts.brokers.contains) ? "broker" : "node"))")
             } else {
                 print("quorum      NO LEADER; metadata changes and partition leader elections are blocked")
             }
-            print(
+            let summary =
                 "partitions  \(partitions.count) in \(count(facts.topics.count, "topic"))"
                     + (leaderless == 0 ? ", all with a leader" : ", \(leaderless) WITHOUT A LEADER")
                     + (underReplicated == 0 ? "" : ", \(underReplicated) under-replicated")
-                    + (voters.isEmpty ? "; last known state before the quorum was lost" : ""))
+                    + (voters.isEmpty ? "; last known state before the quorum was lost" : "")
+            if !facts.isQuorumOnly { print(summary) }
             for problem in diagnosis.problems {
                 print("problem     \(problem.message)")
                 print("  remedy    \(problem.remedy)")
@@ -68,12 +71,17 @@ struct ClusterStatus: ParsableCommand {
         if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || voters.isEmpty { throw ExitCode.failure }
     }
 
+    private static let brokerFields = [
+        "brokers", "fencedBrokers", "topics", "partitions", "leaderlessPartitions", "underReplicatedPartitions",
+        "underMinIsrPartitions",
+    ]
+
     private func objects(_ findings: [ClusterDiagnosis.Finding]) -> JSON {
         .array(findings.map { .object([("code", .string($0.code)), ("message", .string($0.message)), ("remedy", .string($0.remedy))]) })
     }
 
-    private func list(_ ids: [Int32], _ what: String) -> String {
-        ids.isEmpty ? "" : "; \(what.uppercased()): \(ids.count == 1 ? "broker" : "brokers") \(ids.map(String.init).joined(separator: ", "))"
+    private func list(_ ids: [Int32], _ what: String, _ role: String) -> String {
+        ids.isEmpty ? "" : "; \(what.uppercased()): \(role)\(ids.count == 1 ? "" : "s") \(ids.map(String.init).joined(separator: ", "))"
     }
 }
 
@@ -96,9 +104,10 @@ struct ClusterBrokers: ParsableCommand {
         let session = try AdminSession(connection)
         let response = try asking { try session.call(AdminRequests.describeCluster(includeFenced: fenced), to: .any) }
         let cordoned = try cordonStates(of: response.brokers.filter { !$0.isFenced }.map(\.brokerId).sorted(), session)
+        let controller = try quorumLeader(session) ?? response.controllerId
         var rows = [["broker", "address", "rack", "state"]]
         for broker in response.brokers.sorted(by: { $0.brokerId < $1.brokerId }) {
-            let isController = broker.brokerId == response.controllerId
+            let isController = broker.brokerId == controller
             if json {
                 print(
                     JSON.object([
@@ -114,6 +123,14 @@ struct ClusterBrokers: ParsableCommand {
             ])
         }
         if !json { printTable(rows) }
+    }
+
+    /// A broker names itself as the controller when that is a controller-only node.
+    /// - Returns: nil without a leader, or without the permission to ask for it.
+    private func quorumLeader(_ session: AdminSession) throws -> Int32? {
+        let result = try session.callEach(AdminRequests.describeQuorum(), to: [.any], withinMs: min(1000, connection.requestTimeout))[0]
+        guard case .success(let response) = result, response.errorCode == 0 else { return nil }
+        return response.topics.first?.partitions.first { $0.errorCode == 0 }?.leaderId
     }
 
     /// A broker is cordoned if all its log directories are (KIP-1066). One that does not tell has no entry.
@@ -147,7 +164,7 @@ struct ClusterQuorum: ParsableCommand {
               needletail cluster quorum --json
             """)
 
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
     @Flag(help: "Print one line of JSON per replica.") var json = false
 
     func run() throws {
@@ -160,6 +177,7 @@ struct ClusterQuorum: ParsableCommand {
         var rows = [["replica", "role", "directory", "endpoint", "log end", "lag", "silent"]]
         for (replica, role) in replicas {
             let isLeader = replica.replicaId == quorum.leaderId
+            let isReported = replica.logEndOffset > 0
             let silent = replica.lastFetchTimestamp < 0 ? nil : newest - replica.lastFetchTimestamp
             if json {
                 print(
@@ -175,8 +193,8 @@ struct ClusterQuorum: ParsableCommand {
             }
             rows.append([
                 "\(replica.replicaId)", isLeader ? "leader" : role, "\(replica.replicaDirectoryId)",
-                view.endpoint(of: replica.replicaId) ?? "-", "\(replica.logEndOffset)",
-                "\(end - replica.logEndOffset)", silent.map { "\($0) ms" } ?? "no contact",
+                view.endpoint(of: replica.replicaId) ?? "-", isReported ? "\(replica.logEndOffset)" : "unknown",
+                isReported ? "\(end - replica.logEndOffset)" : "unknown", silent.map { "\($0) ms" } ?? "no contact",
             ])
         }
         if json { return }

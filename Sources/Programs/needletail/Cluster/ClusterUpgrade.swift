@@ -12,19 +12,24 @@ struct ClusterUpgrade: ParsableCommand {
             Restart the brokers on the new release one at a time, waiting for /ready after each, and then \
             finalize. Until then any broker can be rolled back. Finalizing cannot be undone.
 
+            The table lists the brokers, or with --bootstrap-controller the voters. Either way, finalizing \
+            needs all brokers and controllers on the new release.
+
             Examples:
               needletail cluster upgrade
               needletail cluster upgrade --finalize --dry-run
               needletail cluster upgrade --finalize
             """)
 
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
     @Flag(help: "Raise metadata.version to the latest level that this binary supports.") var finalize = false
     @Flag(help: "With --finalize, only check that it would succeed.") var dryRun = false
     @Flag(help: "Print JSON.") var json = false
 
     private static let latest = MetadataVersion.latest.rawValue
     private static let settleMs: Int64 = 5000
+
+    private var role: String { connection.bootstrapController == nil ? "broker" : "voter" }
 
     func validate() throws {
         if dryRun, !finalize { throw ValidationError("--dry-run requires --finalize.") }
@@ -49,7 +54,7 @@ struct ClusterUpgrade: ParsableCommand {
     private func outdatedBrokers(_ survey: VersionSurvey) -> String? {
         let outdated = survey.supported.filter { $0.value.max < Self.latest }.keys.sorted()
         if outdated.isEmpty { return nil }
-        return "restart \(outdated.map { "broker \($0)" }.joined(separator: ", ")) on the new release first"
+        return "restart \(outdated.map { "\(role) \($0)" }.joined(separator: ", ")) on the new release first"
     }
 
     /// - Returns: why the controller refused, or nil.
@@ -81,13 +86,13 @@ struct ClusterUpgrade: ParsableCommand {
     private func report(_ survey: VersionSurvey, obstacle: String?, changed: Bool) {
         let level = changed ? Self.latest : survey.finalized
         let canFinalize = level < Self.latest && obstacle == nil
-        var rows = [["broker", "address", "state", "supports"]]
+        var rows = [[role, "address", "state", "supports"]]
         var objects: [JSON] = []
         for broker in survey.cluster.brokers.sorted(by: { $0.brokerId < $1.brokerId }) {
             let range = survey.supported[broker.brokerId]
             let state = broker.isFenced ? "fenced" : range == nil ? "unreachable" : "up"
             rows.append([
-                "\(broker.brokerId)", "\(broker.host):\(broker.port)", state,
+                "\(broker.brokerId)", Endpoint(host: broker.host, port: broker.port).description, state,
                 range.map { "\($0.min)..\($0.max)" } ?? "unknown",
             ])
             objects.append(

@@ -3,11 +3,12 @@ import ArgumentParser
 import Client
 import ClientRuntime
 import Messages
+import Server
 import Vocabulary
 
 struct ClusterAddVoter: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "add-voter", abstract: "Add a broker to the quorum's voters.",
+        commandName: "add-voter", abstract: "Add a broker or a controller to the quorum's voters.",
         discussion: """
             The broker must be running, and formatted with --no-initial-voters. It becomes a voter once it \
             has caught up. A voter whose disk was replaced regains its vote automatically and does not need \
@@ -23,10 +24,12 @@ struct ClusterAddVoter: ParsableCommand {
     var endpoint: HostAndPort
     @Option(help: ArgumentHelp("The directory.id in its meta.properties. (default: the running broker's)", valueName: "id"))
     var directoryId: String?
-    @OptionGroup var connection: ConnectionOptions
+    @Flag(help: "Add the voter even if its endpoint refuses connections from this machine.") var skipEndpointCheck = false
+    @OptionGroup var connection: QuorumConnectionOptions
 
     func run() throws {
         let session = try AdminSession(connection)
+        var needsEndpointCheck = !skipEndpointCheck
         var addition = VoterAddition(of: id, directory: try directoryId.map(parseDirectory))
         var quorum = try QuorumView(session).partition
         let before = quorum.voter(id)?.replicaDirectoryId
@@ -39,6 +42,10 @@ struct ClusterAddVoter: ParsableCommand {
                 if quorum.voter(id)?.replicaDirectoryId == before { throw Failure.failed("broker \(id) is already a voter") }
                 return print("broker \(id) is now a voter")
             case .add(let directory):
+                if needsEndpointCheck, directoryId == nil || quorum.observers.contains(where: { $0.replicaId == id }) {
+                    try checkEndpoint()
+                    needsEndpointCheck = false
+                }
                 guard let error = try add(directory, session) else { return print("broker \(id) is now a voter") }
                 obstacle = "broker \(id): \(error)"
             case .awaitReplacement:
@@ -57,6 +64,18 @@ struct ClusterAddVoter: ParsableCommand {
 
     private static let connectMs: Int64 = 5000
 
+    /// The controller listeners may be on a network that this machine cannot reach, so only a refusal is an error.
+    private func checkEndpoint() throws {
+        let address = Endpoint(host: endpoint.host, port: Int32(endpoint.port))
+        switch EndpointProbe(host: endpoint.host, port: endpoint.port) {
+        case .accepted: break
+        case .unknown: complain("warning: cannot check \(address) from here; the other voters must be able to connect to it")
+        case .refused:
+            throw Failure.failed(
+                "nothing listens at \(address); pass the controller listener of node \(id) as --endpoint, or use --skip-endpoint-check")
+        }
+    }
+
     /// - Returns: nil on success, or an error that a concurrent voter change or election can cause.
     private func add(_ directory: UUID128, _ session: AdminSession) throws -> ClientError? {
         let request = AdminRequests.addVoter(
@@ -72,7 +91,7 @@ struct ClusterAddVoter: ParsableCommand {
 
 struct ClusterRemoveVoter: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "remove-voter", abstract: "Remove a broker from the quorum's voters.",
+        commandName: "remove-voter", abstract: "Remove a broker or a controller from the quorum's voters.",
         discussion: """
             A running broker continues as an observer. Remove a voter that is permanently gone, because it \
             still counts toward the size of the majority.
@@ -85,7 +104,7 @@ struct ClusterRemoveVoter: ParsableCommand {
     @Argument(help: "The broker's node.id.") var id: Int32
     @Option(help: ArgumentHelp("The voter's directory.id. (default: the one that the quorum recorded)", valueName: "id"))
     var directoryId: String?
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
 
     func run() throws {
         let session = try AdminSession(connection)

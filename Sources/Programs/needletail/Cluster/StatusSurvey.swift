@@ -7,7 +7,9 @@ import Wire
 
 /// Collects the facts for `cluster status`. Only the last request needs a quorum.
 struct StatusSurvey {
-    let controller: Int32
+    /// Without a quorum, as the broker knew it last.
+    var controller: Int32 { facts.quorum?.leaderId ?? describedController }
+    private let describedController: Int32
     private(set) var facts = ClusterDiagnosis.Facts()
     private let session: AdminSession
 
@@ -18,7 +20,7 @@ struct StatusSurvey {
         TopicName.transactionState: "transaction.state.log.replication.factor",
     ]
 
-    init(_ connection: ConnectionOptions) throws {
+    init(_ connection: QuorumConnectionOptions) throws {
         let session = try AdminSession(connection)
         self.session = session
         if connection.requestTimeout == ConnectionOptions.defaultTimeoutMs {
@@ -27,20 +29,25 @@ struct StatusSurvey {
         let view = try asking { try session.refresh(topics: nil) }
         for (name, topic) in view.sortedTopics { facts.topics[name] = topic }
         let versions = try VersionSurvey(session)
-        controller = versions.cluster.controllerId
+        describedController = versions.cluster.controllerId
         facts.clusterID = versions.cluster.clusterId
+        facts.metadataVersion = versions.finalized
+        facts.supportedMetadataVersion = versions.supported.values.map(\.max).max() ?? versions.finalized
+        facts.isQuorumOnly = session.usesControllers
+        if !facts.isQuorumOnly { try readBrokers(versions) }
+        facts.quorum = try QuorumView(session, withinMs: Self.quorumMs)?.partition
+    }
+
+    private mutating func readBrokers(_ versions: VersionSurvey) throws {
         facts.brokers = versions.cluster.brokers.map(\.brokerId)
         facts.fenced = versions.cluster.brokers.filter(\.isFenced).map(\.brokerId)
         facts.unreachable = versions.unreachable
-        facts.metadataVersion = versions.finalized
-        facts.supportedMetadataVersion = versions.supported.values.map(\.max).max() ?? versions.finalized
         let responding = versions.supported.keys.sorted()
         try readMinInSync()
         if let id = responding.contains(controller) ? controller : responding.first {
             try readInternalFactors(from: id)
         }
         try readDirectories(of: responding)
-        facts.quorum = try QuorumView(session, withinMs: Self.quorumMs)?.partition
     }
 
     private mutating func readMinInSync() throws {

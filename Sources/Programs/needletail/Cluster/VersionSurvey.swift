@@ -4,7 +4,7 @@ import Messages
 import Metadata
 import Vocabulary
 
-/// The registered brokers, and the levels of metadata.version that each one reports (KIP-584).
+/// The registered brokers, or through a controller listener the voters, and the levels of metadata.version that each one reports (KIP-584).
 struct VersionSurvey {
     let cluster: DescribeClusterResponse
     /// The highest level that any broker knows to be finalized.
@@ -21,9 +21,7 @@ struct VersionSurvey {
     private static let implied = MetadataVersion.initial.rawValue
 
     init(_ session: AdminSession) throws {
-        cluster = try asking {
-            try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any)
-        }
+        cluster = try session.describeNodes()
         var request = ApiVersionsRequest()
         (request.clientSoftwareName, request.clientSoftwareVersion) = ("needletail", "1")
         var levels = [Self.level(in: try asking { try session.call(request, to: .any) })]
