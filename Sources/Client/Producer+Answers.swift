@@ -12,6 +12,7 @@ extension Producer {
             }
             switch answer.error {
             case .none, .duplicateSequenceNumber:
+                lanes[index].isKnownToBroker = true
                 finish(index, serial, offset: answer.baseOffset, error: nil, &effects)
             default:
                 refresh = refresh || answer.error.asksForMetadata

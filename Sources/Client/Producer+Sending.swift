@@ -73,6 +73,7 @@ extension Producer {
         guard let first = lane.sealed.first, (lane.notBefore ?? now) <= now,
             lane.inFlight.count < lane.inFlightMax(laneInFlightMax)
         else { return false }
+        if settings.awaitsFirstAcknowledgement, !lane.isKnownToBroker, !lane.inFlight.isEmpty { return false }
         return bytes == 0 || bytes + first.bytes.count <= settings.requestBytesMax
     }
 
@@ -119,6 +120,7 @@ extension Producer {
         }
         identity = .none  // Those were not a reason to drain once more.
         lanes[index].nextSequence = 0
+        lanes[index].isKnownToBroker = false
         for at in lanes[index].sealed.indices { lanes[index].sealed[at].sequence = -1 }
     }
 

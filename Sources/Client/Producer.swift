@@ -18,6 +18,9 @@ package struct Producer: Sendable {
         package var deliveryTimeoutMs: Int64 = 120_000
         package var retryBackoffMs: Int64 = 100
         package var inFlightMax = 5
+        /// Sends one batch at a time to a partition until one is acknowledged. A broker may accept any sequence
+        /// number from a producer that it does not know, so a later batch could overtake a rejected first one.
+        package var awaitsFirstAcknowledgement = false
         package var bufferBytesMax = 32 << 20
         package var requestBytesMax = 1 << 20
         package var seed: UInt64 = 1

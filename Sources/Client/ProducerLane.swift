@@ -32,6 +32,8 @@ struct ProducerLane: Sendable {
     var sealed: [Batch] = []
     var inFlight: [Batch] = []
     var nextSequence: Int32 = 0
+    /// Whether a batch was acknowledged under the current producer id.
+    var isKnownToBroker = false
     /// Not to be sent to before, after an error.
     var notBefore: Instant?
     /// The size of the smallest batch of several records that the broker rejected as too large.

@@ -62,6 +62,7 @@ struct ProduceCommand: ParsableCommand {
         var settings = Producer.Settings()
         settings.acks = acks.number
         settings.isIdempotent = acks == .all
+        settings.awaitsFirstAcknowledgement = true
         settings.codec = compression.codec
         settings.batchBytes = batchBytes
         settings.lingerMs = lingerMs
