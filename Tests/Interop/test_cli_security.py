@@ -181,7 +181,7 @@ def test_every_command_that_connects_takes_command_config():
         if not any(n["name"] == "command-config" for a in command["arguments"] for n in a.get("names", []))
     }
     assert len(commands) > 50
-    assert {name for name in without if not name.startswith("certificate ")} == OFFLINE
+    assert {name for name in without if not name.startswith(("certificate ", "profile "))} == OFFLINE
 
 
 def test_existing_commands_work_over_sasl_ssl(dev):

@@ -66,10 +66,10 @@ struct ProfileCreate: ParsableCommand {
             throw Failure.failed(error.description)
         }
         var draft = ProfileDraft()
-        try draft.set(ProfilePort.kafka.property, copied.bootstrap)
-        for entry in copied.properties?.entries ?? []
-        where ![ProfilePort.kafka.property, "metadata.broker.list"].contains(entry.name) {
-            try draft.set(entry.name, entry.value)
+        for entry in copied.written?.entries ?? [] where !entry.value.isEmpty || entry.name.hasPrefix("ssl.")
+        {
+            try draft.set(
+                entry.name == "metadata.broker.list" ? ProfilePort.kafka.property : entry.name, entry.value)
         }
         for (port, address) in addresses { try draft.set(port.property, address) }
         if draft[ProfilePort.kafka.property] == nil, draft[ProfilePort.zookeeper.property] == nil {

@@ -38,7 +38,8 @@ struct ProfileDraft {
         let escaped = value.unicodeScalars.map { escapes[$0] ?? String($0) }.joined()
         for line in ["\(name)=\(value)\n", "\(name)=\(escaped)\n"] {
             // The second line shows whether the first one would continue into the next.
-            let parsed = try? ClientProperties(parsing: line + "next=\n", path: "", dialect: dialect)
+            let parsed = try? ClientProperties(
+                parsing: line + "next=\n", path: "", dialect: dialect, resolvesProviders: false)
             if parsed?.entry(name)?.value.exact == value.exact { return line }
         }
         throw Failure.failed("\(name): cannot store a value with a line break, or with a space at either end")

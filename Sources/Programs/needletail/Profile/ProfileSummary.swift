@@ -13,7 +13,8 @@ struct ProfileSummary {
     /// Every other property is hidden, so that a secret under an unknown name stays secret.
     private static let publicNames: Set<String> = Set(
         ProfilePort.allCases.map(\.property) + [
-            "metadata.broker.list", "client.id", "security.protocol", "sasl.mechanism", "sasl.mechanisms",
+            "metadata.broker.list", "client.id", "config.providers", "security.protocol", "sasl.mechanism",
+            "sasl.mechanisms",
             "sasl.username", "ssl.ca.location", "ssl.certificate.location", "ssl.key.location",
             "ssl.keystore.location", "ssl.keystore.type", "ssl.truststore.location", "ssl.truststore.type",
             "ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites",
@@ -25,7 +26,8 @@ struct ProfileSummary {
     init(name: String, path: String) throws(SettingsProblem) {
         let text = try ClientProperties.text(ofFile: path)
         let parsed = try ClientProperties(
-            parsing: text, path: path, dialect: ClientProperties.dialects(of: text)[0])
+            parsing: text, path: path, dialect: ClientProperties.dialects(of: text)[0],
+            resolvesProviders: false)
         self.name = name
         self.path = path
         let login = parsed[ClientCredentials.jaas].flatMap { try? JAASEntry(parsing: $0) }

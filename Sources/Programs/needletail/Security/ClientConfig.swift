@@ -20,6 +20,8 @@ struct ClientConfig: Sendable {
     private(set) var zookeeperLogin: (user: String, password: String)?
     /// Nil without a file.
     private(set) var properties: ClientProperties?
+    /// The same, with references to config providers instead of their secrets.
+    private(set) var written: ClientProperties?
     private var zookeeperUsesTLS: Bool = false
 
     init() {}
@@ -54,7 +56,10 @@ struct ClientConfig: Sendable {
         var problems: [SettingsProblem] = []
         for dialect in ClientProperties.dialects(of: text) {
             do {
-                return try ClientConfig(ClientProperties(parsing: text, path: path, dialect: dialect))
+                var config = try ClientConfig(ClientProperties(parsing: text, path: path, dialect: dialect))
+                config.written = try ClientProperties(
+                    parsing: text, path: path, dialect: dialect, resolvesProviders: false)
+                return config
             } catch {
                 problems.append(error)
             }
