@@ -158,7 +158,7 @@ def test_a_destructive_command_does_not_use_the_current_profile_unconfirmed(two,
         f"group reset {topic} --to earliest",
         f"group delete {topic}",
         f"bench produce --topic {topic} --create-topic",
-        "user delete nobody",
+        "acl remove --user nobody",
     ):
         assert "needs confirmation; pass --profile first" in run(*command.split(), code=1).stderr, command
     done = on_terminal("topic", "delete", topic, answer="no")
