@@ -135,11 +135,12 @@ def test_a_cluster_runs_on_ipv6_alone(make_broker):
     producer.produce("t", b"over IPv6")
     assert producer.flush(60) == 0
     assert sorted(broker.host for broker in producer.list_topics(timeout=30).brokers.values()) == hosts
+    producer.close()
     assert tool("consume", "t", "-b", "[fd00::3]:9092", "--group", "g", "--from", "beginning") == "over IPv6\n"
 
     # What the tools print can be given back to them.
-    summary = tool("cluster", "status", "-b", "[fd00::1]:9092")
-    assert all(f"[{host}]:9092" in summary for host in hosts)
+    summary = tool("cluster", "brokers", "-b", "[fd00::1]:9092")
+    assert all(f"[{host}]:9092" in summary for host in hosts), summary
     assert "[fd00::2]:9093" in tool("cluster", "quorum", "-b", "[fd00::1]:9092")
     assert "server.2=[fd00::2]:9093:" in tool("znode", "get", "/zookeeper/config", "--zookeeper", "[fd00::1]:2181")
     registration = json.loads(tool("znode", "get", "/brokers/ids/2", "--zookeeper", "[fd00::1]:2181"))
