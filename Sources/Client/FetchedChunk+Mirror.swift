@@ -59,9 +59,14 @@ extension FetchedChunk {
         return found
     }
 
-    /// Whether the response holds a complete batch.
-    package var hasBatch: Bool {
-        (try? BatchHeader(bytes.span.bytes)).map { $0.sizeInBytes <= bytes.count } ?? false
+    /// What the complete batches cover; nil if there is none.
+    package func offsets() throws(RecordError) -> Range<Int64>? {
+        var range: Range<Int64>?
+        try forEachBatch { _, header, _ throws(RecordError) in
+            range = min(range?.lowerBound ?? .max, header.baseOffset)..<header.nextOffset
+            return true
+        }
+        return range
     }
 
     /// Ignores an incomplete batch at the end. `body` returns whether to continue.

@@ -77,20 +77,33 @@ struct MirrorTests {
         #expect(copy.runs.map(\.end) == [8] && copy.takeWarnings().count == warnings)
     }
 
-    @Test func `an offset never passes the copy, and never undoes progress on the target`() {
-        func commit(_ source: Int64, over current: Int64?, epoch: Int32 = -1, hasMoved: Bool = false)
-            -> Int64?
-        {
-            let result = MirroredOffset(offset: source, leaderEpoch: 9).commit(
-                over: current.map { MirroredOffset(offset: $0, leaderEpoch: epoch) }, copiedEnd: 100,
-                hasMoved: hasMoved)
-            #expect(result?.leaderEpoch ?? -1 == -1)
-            return result?.offset
+    @Test(arguments: [([Int64](), false), ([0, 5], false), ([0, 3, 5], true), ([1, 5], true)])
+    func `offsets that are empty on the target must have no record on the source`(
+        source: [Int64], differs: Bool
+    ) {
+        var copy = copy()
+        copy.found(targetEnd: 5)
+        for start: Int64 in [3, 1] {
+            var (gap, data) = (MirrorRun(at: start), response([], end: 5))
+            gap.skip(to: start + 2)
+            data.records = gap.bytes
+            copy.found(targetTail: data, at: self.start)
+            #expect(copy.step == .targetTail && copy.fetchOffset == start - 1)
         }
-        #expect(commit(50, over: nil) == 50 && commit(150, over: 20) == 100 && commit(50, over: 50) == nil)
-        #expect(commit(10, over: 50) == 10)
-        #expect(commit(10, over: 50, hasMoved: true) == nil && commit(10, over: 50, epoch: 0) == nil)
-        #expect(commit(60, over: 50, hasMoved: true) == 60)
-        #expect(commit(150, over: 150) == nil)
+        copy.found(targetTail: response([0], end: 5), at: start)
+        for offset in source where !copy.hasDiverged { fetch(response([offset], end: 6), into: &copy) }
+        #expect(copy.hasDiverged == differs && copy.runs.count == (source == [0, 5] ? 1 : 0))
+    }
+
+    @Test func `an offset never passes the copy, and only the mirror's own commit moves back`() {
+        func replaces(_ source: Int64, _ current: Int64?, copied: Int64? = nil) -> Bool {
+            MirroredOffset(offset: source).replaces(
+                current.map { MirroredOffset(offset: $0) }, copied: copied.map { MirroredOffset(offset: $0) })
+        }
+        #expect(
+            MirroredOffset(offset: 150, metadata: "m").limited(to: 100)
+                == MirroredOffset(offset: 100, metadata: "m"))
+        #expect(replaces(50, nil) && replaces(60, 50) && replaces(10, 50, copied: 50))
+        #expect(!replaces(50, 50, copied: 50) && !replaces(10, 50) && !replaces(10, 50, copied: 40))
     }
 }

@@ -172,6 +172,10 @@ def test_only_the_mirror_writes_to_a_mirrored_topic(pair):
     with pytest.warns(DeprecationWarning), pytest.raises(KafkaException, match="mirror promote"):
         result(admin.alter_configs([ConfigResource("topic", "t", set_config={"retention.ms": "1"})]))
 
+    source.tool("topic", "alter", "t", "--config", "retention.ms=-1")
+    assert "another retention.ms on the source" in mirror(source, target, *PROMOTE, "--all", code=1)
+    mirror(source, target, "--once")
+
     # An open transaction holds back the copy and the promotion. Without the source, the target never saw it.
     producer = transactional_producer(source, "a")
     producer.begin_transaction()
@@ -235,5 +239,8 @@ def test_a_target_with_other_data_is_refused(pair, new_cluster):
     other = new_cluster(1).start()
     other.create("free")
     assert "a mirror of another cluster" in mirror(other, target, "--once", code=1)
+    other.create("second")
+    mirror(other, target, "--once", "--topic", "second")
+    assert "2 source clusters" in target.tool("mirror", "promote", "--all", "--force", code=1)
     assert "no mirrored topic matches 'taken'" in target.tool("mirror", "promote", "taken", "--force", code=1)
     assert target.values("taken") == {0: [b"own"]}

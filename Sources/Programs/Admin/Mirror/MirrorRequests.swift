@@ -46,14 +46,25 @@ package enum MirrorRequests {
             }
             var partition = FetchRequest.FetchPartition()
             (partition.partition, partition.fetchOffset) = (copy.place.partition, copy.fetchOffset)
-            partition.currentLeaderEpoch = view?[copy.place]?.leaderEpoch.value ?? -1
+            // Brokers too old for topic ids may report a stale epoch during a reassignment (KAFKA-9212).
+            if copy.topic.sourceID != .zero {
+                partition.currentLeaderEpoch = view?[copy.place]?.leaderEpoch.value ?? -1
+            }
             (partition.lastFetchedEpoch, partition.partitionMaxBytes) = (
                 copy.lastSourceEpoch, partitionBytesMax
             )
             request.topics[request.topics.count - 1].partitions.append(partition)
         }
         return MessageCall(
-            request, versionMin: 4, versionMax: request.topics.contains { $0.topicId == .zero } ? 12 : 13)
+            request, versionMin: 4, versionMax: request.topics.contains { $0.topicId == .zero } ? 12 : 13
+        ) { request, version in
+            guard version < 12 else { return }
+            for topic in request.topics.indices {
+                for index in request.topics[topic].partitions.indices {
+                    request.topics[topic].partitions[index].lastFetchedEpoch = -1
+                }
+            }
+        }
     }
 
     package static func produce(

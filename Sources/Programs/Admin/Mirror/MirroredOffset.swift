@@ -1,26 +1,22 @@
-/// A group's committed offset in one partition.
+/// A group's committed offset in one partition. It has no leader epoch, because a consumer on the target would wait
+/// for the target to reach the source's.
 package struct MirroredOffset: Equatable, Sendable {
     package let offset: Int64
-    package let leaderEpoch: Int32
     package let metadata: String
 
-    package init(offset: Int64, leaderEpoch: Int32 = -1, metadata: String = "") {
-        (self.offset, self.leaderEpoch, self.metadata) = (offset, leaderEpoch, metadata)
+    package init(offset: Int64, metadata: String = "") { (self.offset, self.metadata) = (offset, metadata) }
+
+    /// An offset after the end of the copy would make a consumer reset its position.
+    package func limited(to copiedEnd: Int64) -> MirroredOffset {
+        MirroredOffset(offset: min(offset, copiedEnd), metadata: metadata)
     }
 
-    /// What to commit on the target for this offset of the source; nil if the target's stays.
+    /// Whether this offset of the source is to replace the target's.
     ///
-    /// The result has no leader epoch, because a consumer would wait for the target to reach the source's. It is never
-    /// after `copiedEnd`, which would make a consumer reset its position.
-    /// - Parameter hasMoved: consumers have joined the group on the target, so its offsets there never go back.
-    package func commit(over current: MirroredOffset?, copiedEnd: Int64, hasMoved: Bool) -> MirroredOffset? {
-        let wanted = MirroredOffset(offset: min(offset, copiedEnd), metadata: metadata)
-        guard let current, wanted.offset <= current.offset else { return wanted }
-        // Only consumers commit with a leader epoch.
-        if hasMoved || current.leaderEpoch >= 0 { return nil }
-        // Another process may have copied more, and committed accordingly.
-        if wanted.offset < offset, offset >= current.offset { return nil }
-        return wanted.offset == current.offset && metadata.utf8.elementsEqual(current.metadata.utf8)
-            ? nil : wanted
+    /// Consumers may already use the group on the target, so only the mirror's own commit is ever moved back.
+    /// - Parameter copied: what this process last gave the target, or found equal in both clusters.
+    package func replaces(_ current: MirroredOffset?, copied: MirroredOffset?) -> Bool {
+        guard let current else { return true }
+        return self != current && (offset > current.offset || current == copied)
     }
 }

@@ -56,9 +56,11 @@ package struct PartitionCopy: Sendable {
     private var goal: Int64?
     /// The gap before the source's log start takes more than one run.
     private var isSkipping: Bool = false
-    private var tail: RecordFingerprint?
-    /// The timestamp of the last record that an earlier process copied.
-    private var resumedAfter: Int64?
+    private var check: ResumeCheck?
+    /// When the source was last read. After a restart, the timestamp of the last copied record stands in.
+    private var lastReadAt: Int64?
+    /// While the copy catches up after a long pause: the source's end when it resumed.
+    private var unreadBelow: Int64 = 0
     private var failures: Int = 0
     private var mayRecover: Bool = true
     private var failingSince: Instant?
@@ -73,7 +75,7 @@ package struct PartitionCopy: Sendable {
         (self.topic, place) = (topic, TopicPartition(topic: topic.name, partition: partition))
     }
 
-    package var fetchOffset: Int64 { step == .targetTail ? next - 1 : tail?.offset ?? next }
+    package var fetchOffset: Int64 { check?.cursor ?? next }
     package var hasUnfetchedRecords: Bool { source.map { next < $0.stable } ?? true }
     /// Whether the target has everything that was committed at the source when the copy started.
     package var isCaughtUp: Bool { problem == nil && goal != nil && goal! <= copiedEnd ?? -1 }
@@ -95,20 +97,21 @@ package struct PartitionCopy: Sendable {
 
     package mutating func found(targetEnd end: Int64) {
         (next, copiedEnd) = (end, end)
+        check = end == 0 ? nil : ResumeCheck(end: end, isCompacted: topic.tombstoneRetentionMs != nil)
         step = end == 0 ? .sourceRecords : .targetTail
     }
 
     package mutating func found(targetTail data: FetchResponse.PartitionData, at now: Instant) {
-        // Everything up to the end was deleted, so there is nothing to compare.
-        if data.errorCode == ErrorCode.offsetOutOfRange.rawValue { return step = .sourceRecords }
-        if data.errorCode != 0 { return failed(.broker(.of(data.errorCode), nil), "the target", at: now) }
-        let chunk = chunk(of: data)
-        guard chunk.hasBatch else { return }
+        let isDeleted = data.errorCode == ErrorCode.offsetOutOfRange.rawValue
+        guard data.errorCode == 0 || isDeleted else {
+            return failed(.broker(.of(data.errorCode), nil), "the target", at: now)
+        }
         do {
-            tail = try chunk.lastRecord(before: Offset(next))
-            // Before the first response from the source, the tail is the work of an earlier process.
-            if goal == nil { resumedAfter = tail?.timestamp }
-            step = .sourceRecords
+            let chunk = isDeleted ? nil : chunk(of: data)
+            if let chunk, try chunk.offsets() == nil { return }
+            guard try check!.read(target: chunk) else { return }
+            (step, lastReadAt) = (.sourceRecords, lastReadAt ?? check!.tail?.timestamp)
+            if check!.isComplete { check = nil }
         } catch {
             failed(.malformed("\(error)"), "the target", at: now)
         }
@@ -117,8 +120,8 @@ package struct PartitionCopy: Sendable {
     /// After OFFSET_OUT_OF_RANGE.
     package mutating func found(sourceStart start: Int64, at now: Instant) {
         step = .sourceRecords
-        if let tail, tail.offset < start {
-            self.tail = nil
+        if check?.skip(toSourceStart: start) == true {
+            if check!.isComplete { check = nil }
         } else if start - next > Self.gapMax {
             restart(
                 "the source starts at offset \(start); the limit is \(Self.gapMax)", isRetriable: false,
@@ -150,20 +153,18 @@ package struct PartitionCopy: Sendable {
         if data.errorCode != 0 { return failed(.broker(.of(data.errorCode), nil), "the source", at: now) }
         let chunk = chunk(of: data)
         do {
-            let mirrored = try chunk.mirrored()
-            if let tail {
-                if data.highWatermark <= tail.offset { return sourceEndsEarly(at: now) }
-                guard chunk.hasBatch else { return }
-                let found = try chunk.lastRecord(before: Offset(tail.offset + 1))
-                let isCompactedAway = topic.tombstoneRetentionMs != nil && found?.offset != tail.offset
-                guard found == tail || isCompactedAway else {
-                    return diverge("the source has another record at offset \(tail.offset) than the target")
+            if check != nil {
+                if data.highWatermark <= fetchOffset { return sourceEndsEarly(at: now) }
+                if let offset = try check!.read(source: chunk, logStart: data.logStartOffset) {
+                    return diverge("the source has another record at offset \(offset) than the target")
                 }
-                self.tail = nil
+                guard check!.isComplete else { return }
+                check = nil
             }
+            let mirrored = try chunk.mirrored()
             let stable = data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
             (source, goal) = ((max(0, data.logStartOffset), stable, data.highWatermark), goal ?? stable)
-            if let removed = mirrored.firstRemoved, removed < goal! { warnOfTombstones(from: removed, clock) }
+            checkTombstones(removed: mirrored.firstRemoved, stable: stable, clock)
             if !mirrored.run.isEmpty { enqueue(mirrored.run, epoch: mirrored.lastEpoch) }
             if runs.isEmpty { succeeded() }
         } catch {
@@ -211,7 +212,7 @@ package struct PartitionCopy: Sendable {
 
     /// The source may have changed meanwhile, so its last copied record is compared again.
     private mutating func restart(_ reason: String, isRetriable: Bool, at now: Instant) {
-        (step, runs, tail, lastSourceEpoch) = (.targetEnd, [], nil, -1)
+        (step, runs, check, lastSourceEpoch) = (.targetEnd, [], nil, -1)
         generation += 1
         let since = failingSince ?? now
         (failingSince, failures, mayRecover) = (since, failures + 1, isRetriable)
@@ -233,11 +234,14 @@ package struct PartitionCopy: Sendable {
     }
 
     /// Like any consumer, a mirror that lags by more than `delete.retention.ms` can miss tombstones.
-    private mutating func warnOfTombstones(from offset: Int64, _ clock: Timestamp) {
-        guard let after = resumedAfter, after >= 0, let retention = topic.tombstoneRetentionMs,
-            clock.milliseconds - after > retention
-        else { return }
-        resumedAfter = nil
+    private mutating func checkTombstones(removed: Int64?, stable: Int64, _ clock: Timestamp) {
+        guard let retention = topic.tombstoneRetentionMs else { return }
+        if let lastReadAt, lastReadAt >= 0, clock.milliseconds - lastReadAt > retention {
+            unreadBelow = stable
+        }
+        lastReadAt = clock.milliseconds
+        guard let offset = removed, offset < unreadBelow else { return }
+        unreadBelow = 0
         warnings.append(
             "the source compacted offset \(offset) before it was copied and may have removed tombstones, so deleted "
                 + "keys may remain on the target; to be certain, delete the topic on the target and copy it again"

@@ -5,7 +5,7 @@ import Messages
 import Vocabulary
 
 /// Copies committed offsets.
-struct MirrorGroups {
+final class MirrorGroups {
     typealias Offsets = [TopicPartition: MirroredOffset]
 
     struct Group {
@@ -22,12 +22,13 @@ struct MirrorGroups {
     private struct Listed {
         let coordinator: BrokerID
         let hasMembers: Bool
-        let wasJoined: Bool
     }
 
     private let source: MirrorCluster
     private let target: MirrorCluster
     private let filter: NameFilter
+    /// The offsets that the target is known to have from the source.
+    private var copied: [ExactText: Offsets] = [:]
 
     /// `mirror promote` waits longer than this before its last commit, so a running mirror cannot overwrite that.
     static let staleAfterMs: Int64 = 1500
@@ -43,7 +44,9 @@ struct MirrorGroups {
     /// - Returns: the groups that have offsets in these partitions.
     func copy(upTo ends: [TopicPartition: Int64], isFinal: Bool) throws -> [Group] {
         if ends.isEmpty { return [] }
+        if isFinal { try requireCoordinators() }
         let (atSource, atTarget) = (try list(source), try list(target))
+        copied = copied.filter { atSource[$0.key] != nil }
         var groups: [Group] = []
         for names in atSource.keys.sorted().chunks(of: MirrorCluster.itemsPerRequest) {
             // The target is read first, to keep the time between reading the source and committing short.
@@ -60,20 +63,40 @@ struct MirrorGroups {
                 var changes: Offsets = [:]
                 for (place, offset) in group.offsets {
                     let old = current[name]?[place]
-                    changes[place] = offset.commit(
-                        over: old, copiedEnd: ends[place]!, hasMoved: atTarget[name]?.wasJoined ?? false)
-                    if changes[place] == nil, let old, old.offset > offset.offset {
+                    let (wanted, last) = (offset.limited(to: ends[place]!), copied[name]?[place])
+                    // The source has not moved, so the target's differs by someone's choice.
+                    if wanted == last, old != nil, !isFinal { continue }
+                    if wanted == old { copied[name, default: [:]][place] = wanted }
+                    if wanted.replaces(old, copied: last) {
+                        changes[place] = wanted
+                    } else if let old, old.offset > offset.offset {
                         group.aheadOnTarget.append(place)
                     }
                 }
                 if !changes.isEmpty { commits.append((groups.count, changes)) }
                 groups.append(group)
             }
-            let problems = try commit(
+            let outcomes = try commit(
                 commits.map { (groups[$0.group].name, $0.offsets) }, atTarget, mayExpire: !isFinal)
-            for (commit, problem) in zip(commits, problems) { groups[commit.group].problem = problem }
+            for (index, code) in outcomes {
+                let (group, offsets) = commits[index]
+                groups[group].problem = Self.problem(code)
+                if code == .none { copied[groups[group].name.exact, default: [:]].merge(offsets) { $1 } }
+            }
         }
         return groups
+    }
+
+    /// ListGroups silently omits the groups whose coordinator is missing.
+    private func requireCoordinators() throws {
+        try source.retrying {
+            if try source.metadata().topics["__consumer_offsets"]?.partitions.contains(where: {
+                $0.leader == .none
+            }) == true {
+                throw ClientError.broker(
+                    .coordinatorNotAvailable, "a partition of __consumer_offsets has no leader")
+            }
+        }
     }
 
     private func list(_ cluster: MirrorCluster) throws -> [ExactText: Listed] {
@@ -91,8 +114,7 @@ struct MirrorGroups {
                     // Share groups keep their positions elsewhere.
                     if group.groupType.lowercased() == "share" { continue }
                     found[group.groupId.exact] = Listed(
-                        coordinator: broker, hasMembers: !["", "Empty", "Dead"].contains(group.groupState),
-                        wasJoined: !group.protocolType.isEmpty)
+                        coordinator: broker, hasMembers: !["", "Empty", "Dead"].contains(group.groupState))
                 }
             }
             return found
@@ -121,7 +143,10 @@ struct MirrorGroups {
                 var request = OffsetFetchRequest()
                 (request.groupId, request.topics, request.requireStable) = (group.text, nil, isStable)
                 let broker = isRetry ? try coordinator(of: group.text, cluster) : listed[group]!.coordinator
-                return (MessageCall(request, versionMin: 2, versionMax: 7), Cluster.Target.broker(broker))
+                let call = MessageCall(request, versionMin: 2, versionMax: 7) { request, version in
+                    if version < 7 { request.requireStable = false }
+                }
+                return (call, Cluster.Target.broker(broker))
             }
             for (group, result) in zip(open, try cluster.attempt(calls)) {
                 found[group] = try Self.offsets(in: result.get(), of: group.text)
@@ -145,7 +170,7 @@ struct MirrorGroups {
                 }
                 guard part.errorCode == 0, part.committedOffset >= 0 else { continue }
                 offsets[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = MirroredOffset(
-                    offset: part.committedOffset, leaderEpoch: part.committedLeaderEpoch,
+                    offset: part.committedOffset,
                     metadata: part.metadata ?? "")
             }
         }
@@ -153,10 +178,10 @@ struct MirrorGroups {
     }
 
     /// - Parameter mayExpire: gives up on offsets that have become stale; the next pass reads them again.
-    /// - Returns: for each group, why its commit failed.
+    /// - Returns: the outcome of each commit that was sent, by its index.
     private func commit(
         _ commits: [(group: String, offsets: Offsets)], _ listed: [ExactText: Listed], mayExpire: Bool
-    ) throws -> [String?] {
+    ) throws -> [Int: ErrorCode] {
         let expiry = mayExpire ? now().adding(milliseconds: Self.staleAfterMs) : .distantFuture
         var outcomes: [Int: ErrorCode] = [:]
         var isRetry = false
@@ -190,13 +215,15 @@ struct MirrorGroups {
                 }
             }
         }
-        return commits.indices.map { index in
-            switch outcomes[index] ?? .none {
-            case .none: nil
-            case .unknownMemberId, .illegalGeneration, .rebalanceInProgress:
-                "it has members on the target, so its offsets cannot be copied"
-            case let code: brokerProblem(code, nil, needs: "read on the group and its topics")
-            }
+        return outcomes
+    }
+
+    private static func problem(_ code: ErrorCode) -> String? {
+        switch code {
+        case .none: nil
+        case .unknownMemberId, .illegalGeneration, .rebalanceInProgress:
+            "it has members on the target, so its offsets cannot be copied"
+        default: brokerProblem(code, nil, needs: "read on the group and its topics")
         }
     }
 

@@ -26,6 +26,11 @@ struct MirrorPromote: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var groups: MirrorGroupOptions
 
+    @Option(
+        help: ArgumentHelp(
+            "Accept that this topic config differs from the source's. May be repeated.", valueName: "name"))
+    var excludeConfig: [String] = []
+
     @Option(help: ArgumentHelp("How long the source must have no new records or commits.", valueName: "time"))
     var quietFor: TimeSpan = TimeSpan(milliseconds: 5000)
 
@@ -65,6 +70,12 @@ struct MirrorPromote: ParsableCommand {
             var ends: [TopicPartition: Int64] = [:]
             if !force { ends = try finishCopy(link, &inventory, filter) }
             let mirrors = inventory.topics.filter(\.isMirror)
+            let clusters = Set(
+                mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
+            if all, clusters.count > 1 {
+                throw MirrorError(
+                    "the mirrors have \(clusters.count) source clusters; name the topics instead of --all")
+            }
             for topic in inventory.topics where topic.state == .promoted {
                 print("\(topic.name) is already promoted")
             }
@@ -90,7 +101,7 @@ struct MirrorPromote: ParsableCommand {
         func requireNoProblems() throws {
             if !report.problems.isEmpty { throw MirrorError("nothing was promoted") }
         }
-        let topics = MirrorTopics(link, report: report)
+        let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
         if try topics.addPartitions(to: inventory.topics) {
             inventory = try MirrorInventory.settled(
                 link, selecting: filter, failedCount: inventory.topics.count { $0.state == .new })
@@ -101,6 +112,14 @@ struct MirrorPromote: ParsableCommand {
         }
         for topic in inventory.topics where topic.lacksPartitions {
             report.problem("topic \(topic.name) has more partitions on the source")
+        }
+        // Retention starts with the promotion, and must not be shorter by accident.
+        for topic in inventory.topics where topic.state == .mirroring {
+            let (set, delete) = try topics.configChanges(of: topic)
+            guard let name = (set.map(\.name) + delete).min() else { continue }
+            report.problem(
+                "topic \(topic.name) has another \(name) on the source; run the mirror again, or pass --exclude-config \(name)"
+            )
         }
         try requireNoProblems()
         link.copy(inventory.mirrored)
@@ -143,7 +162,7 @@ struct MirrorPromote: ParsableCommand {
                 report.problem("group \(group.name): \(problem); solve that, or skip it with --exclude-group")
             } else if let place = group.aheadOnTarget.min() {
                 report.warnOnce(
-                    "group \(group.name) has consumed more of \(place) on the target than on the source, and keeps its offsets"
+                    "group \(group.name) has a later offset in \(place) on the target than on the source, and keeps it"
                 )
             }
         }

@@ -112,22 +112,26 @@ final class MirrorTopics {
 
     // MARK: - Configs
 
+    /// What a mirrored topic needs for its configs to match the source's.
+    func configChanges(of topic: Topic) throws -> (set: [(name: String, value: String)], delete: [String]) {
+        if defaults.isEmpty { try readDefaults() }
+        let wanted = wantedConfigs(of: topic)
+        let set = wanted.filter { topic.targetConfigs[$0.key]?.value.exact != $0.value.exact }
+        // What the source does not know is the operator's to set.
+        let delete = topic.targetConfigs.filter { name, config in
+            guard config.isOverride, wanted[name] == nil, isCopied(name),
+                let source = topic.sourceConfigs[name]
+            else { return false }
+            return !source.isOverride && source.value != config.value
+        }
+        return (set.map { ($0.key, $0.value) }, Array(delete.keys))
+    }
+
     func updateConfigs(of topics: [Topic]) throws {
         for topic in topics where topic.state == .mirroring {
-            if defaults.isEmpty { try readDefaults() }
-            let wanted = wantedConfigs(of: topic)
-            let set = wanted.filter { topic.targetConfigs[$0.key]?.value.exact != $0.value.exact }.map {
-                (name: $0.key, value: $0.value)
-            }
-            // What the source does not know is the operator's to set.
-            let delete = topic.targetConfigs.filter { name, config in
-                guard config.isOverride, wanted[name] == nil, isCopied(name),
-                    let source = topic.sourceConfigs[name]
-                else { return false }
-                return !source.isOverride && source.value != config.value
-            }
+            let (set, delete) = try configChanges(of: topic)
             if set.isEmpty, delete.isEmpty { continue }
-            let request = AdminRequests.alterTopicConfigs(topic.name, set: set, delete: Array(delete.keys))
+            let request = AdminRequests.alterTopicConfigs(topic.name, set: set, delete: delete)
             for result in try target.call(request).responses where result.errorCode != 0 {
                 report.problem(
                     "topic \(topic.name): cannot copy its configs: \(brokerProblem(.of(result.errorCode), result.errorMessage))"
