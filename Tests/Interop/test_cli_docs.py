@@ -56,6 +56,8 @@ def unknown_word(root, arguments):
         if word == "--" or (command is root and word in ROOT_FLAGS):
             break
         if re.match(r"--?[A-Za-z]", word):
+            if default := command.get("defaultSubcommand"):
+                command = next(child for child in command["subcommands"] if child["commandName"] == default)
             kinds = {
                 ("--" if name["kind"] == "long" else "-") + name["name"]: argument["kind"]
                 for argument in command["arguments"]

@@ -90,7 +90,7 @@ extension Controller {
             }
         case .brokerLogger:
             throw MetadataError(
-                .invalidRequest, "Log levels cannot be changed dynamically. Restart the broker with --log-level.")
+                .invalidRequest, "Log levels are not stored. Send IncrementalAlterConfigs to the broker itself.")
         case .clientMetrics:
             if resource.name.isEmpty {
                 throw MetadataError(.invalidRequest, "Subscription name can't be empty")
