@@ -312,8 +312,7 @@ private func ends<Request: RequestMessage>(_ request: Request.Type) -> [Int16] {
         #expect(
             try harness.alter(2, "orders", [("cleanup.policy", 9, "compact")]).errorCode
                 == ErrorCode.invalidRequest.rawValue)
-        #expect(
-            try harness.alter(8, "1", [("root", 0, "DEBUG")]).errorCode == ErrorCode.invalidRequest.rawValue)
+        #expect(try harness.alter(8, "1", [("root", 0, "DEBUG")]).errorCode == 0)
         #expect(try harness.alter(4, "1", [("log.dirs", 0, "/x")]).errorCode != 0, "read-only")
         #expect(try harness.alter(4, "7", [("log.retention.ms", 0, "1")]).errorCode != 0, "another broker")
         #expect(try harness.alter(4, "", [("log.retention.ms", 0, "77")]).errorCode == 0)
