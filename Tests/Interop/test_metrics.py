@@ -12,7 +12,9 @@ from administration import result
 from broker import eventually, free_port
 from certificates import Authority
 from cluster import Cluster, http_get, logged, metric, with_retries
-from monitoring import TARGET_LABELS, alert_queries, dashboard_queries, promtool, samples
+from monitoring import FILES, TARGET_LABELS, alert_queries, dashboard_queries, promtool, samples
+from secured import AUTHORIZER, MODULES
+from split_cluster import SplitCluster
 from wire import FETCH, PRODUCE, Connection, batch, fetch_body, produce_body
 
 # Of the topic "orders": 10, 20 and 30 records, of which the first 4, 5 and 6 are deleted.
@@ -22,21 +24,33 @@ LAGS = {
     "ahead": [0, 15, 24],
     "classic": [6, 15, 24],
     "consumer": [6, 15, 24],
-    "reset": [6, 15, 24],
+    "reset": [0, 0, 0],
 } | {f"many{n}": [6 - n % 6, 15, 24] for n in range(10)}
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     directory = tmp_path_factory.mktemp("metrics")
-    made = Cluster(directory)
+    # Clients and replication are anonymous, and so no super users.
+    login = f'{MODULES}.plain.PlainLoginModule required username="node" password="p" user_node="p";'
+    properties = {
+        "authorizer.class.name": AUTHORIZER,
+        "allow.everyone.if.no.acl.found": "true",
+        "http.metrics.allow.anonymous": "true",
+        "super.users": "User:node",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,SSL:SSL",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.controller.protocol": "PLAIN",
+        "listener.name.controller.plain.sasl.jaas.config": login,
+    }
+    made = Cluster(directory, 3, properties)
     authority = Authority(directory / "ca")
     server = made.servers[0]
     server.properties["listeners"] += f",SSL://{server.host}:{free_port()}"
-    server.properties["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"
     server.properties |= authority.broker_properties(authority.issue("broker-1"))
     try:
         made.start()
+        made.tool("acl", "add", "--principal", "User:ANONYMOUS", "--cluster", "--operation", "all")
         made.wait_in_sync()
         yield made
     finally:
@@ -54,15 +68,27 @@ def groups(cluster):
     commits = {"partial": 7, "expired": 2, "ahead": 99, "reset": 9} | {f"many{n}": 4 + n % 6 for n in range(10)}
     for group, offset in commits.items():
         cluster.commit(group, "orders", offset)
+    guard_topic(cluster)
     members = []
     for protocol in ("classic", "consumer"):
         config = {"group.id": protocol, "group.protocol": protocol, "enable.auto.commit": False}
         members.append(Consumer(cluster.client_config(config)))
         members[-1].subscribe(["orders"])
     eventually(lambda: [m.poll(0.05) or len(m.assignment()) for m in members] == [3, 3], timeout=60)
-    yield cluster.tool("group", "reset", "reset", "--to", "beginning")
+    cluster.tool("group", "reset", "reset", "--to", "latest")
+    yield
     for member in members:
         member.close()
+
+
+def guard_topic(cluster):
+    """A topic that the brokers may not describe, with a group that has one record to read in each partition."""
+    cluster.create("guarded")
+    cluster.write("guarded", {index: [b"x"] for index in range(3)})
+    cluster.tool("acl", "add", "--principal", "User:*", "--topic", "guarded", "--operation", "all")
+    cluster.tool("acl", "add", "--principal", "User:*", "--topic", "guarded", "--operation", "describe", "--deny")
+    eventually(lambda: not any("guarded" in cluster.topics(server) for server in cluster.running))
+    cluster.commit("guarded", "guarded", 0)
 
 
 def scrape(cluster, name=None):
@@ -75,7 +101,8 @@ def total(cluster, name, **labels):
 
 
 def lags(cluster, name="group_lag_records"):
-    return {(s.labels["group"], int(s.labels["partition"])): s.value for s in scrape(cluster, name)}
+    found = [sample for sample in scrape(cluster, name) if sample.labels["topic"] == "orders"]
+    return {(sample.labels["group"], int(sample.labels["partition"])): sample.value for sample in found}
 
 
 def await_lags(cluster):
@@ -172,8 +199,17 @@ def test_metrics_group_lag_and_group_reset_agree(cluster, groups):
     expected = await_lags(cluster)
     rows = [json.loads(line) for line in cluster.tool("group", "lag", "--json").splitlines()]
     assert {(row["group"], row["partition"]): row["lag"] for row in rows} == expected
+    # Resetting to the end skips exactly the lag.
+    for group in ("partial", "expired", "reset"):
+        preview = cluster.tool("group", "reset", group, "--to", "latest", "--dry-run", "--json")
+        moves = [json.loads(line) for line in preview.splitlines()]
+        assert [move["to"] - (move["from"] or 4 + move["partition"]) for move in moves] == LAGS[group]
     ages = lags(cluster, "group_lag_seconds")
     assert all((0 < ages[key] < 600) == (lag > 0) for key, lag in expected.items()), ages
+
+
+def test_brokers_need_no_topic_acls_to_measure_lag(cluster, groups):
+    eventually(lambda: total(cluster, "group_lag_records", group="guarded") == 3, timeout=30, every=0.25)
 
 
 def test_rules_and_dashboard_use_only_what_a_scrape_has(cluster, groups):
@@ -201,3 +237,27 @@ def test_the_leader_reports_a_voter_that_falls_behind(cluster):
     # Fencing the broker adds the records that it then lacks.
     for name, limit in (("lag_records", 0), ("lag_seconds", 1), ("last_contact_seconds", 2)):
         eventually(lambda n=name, most=limit: [i for i, x in voters(n).items() if x > most] == [victim.number], 30)
+
+
+def test_a_healthy_cluster_with_a_controller_only_node_fires_no_alert(tmp_path):
+    split = SplitCluster(tmp_path, 1, 1, {})
+    try:
+        split.start()
+        split.create("orders", [[2]])
+        eventually(lambda: [metric(server, "cluster_brokers_active") for server in split.servers] == [1, 1])
+        split.wait_ready()
+        scrapes = {server.number: samples(http_get(server, "/metrics")[1]) for server in split.servers}
+    finally:
+        split.close()
+    series = []
+    for number, found in scrapes.items():
+        for name, labels, value in [("up", {}, 1), *((s.name, s.labels, s.value) for s in found)]:
+            pairs = (labels | {"job": "needletail", "instance": str(number)}).items()
+            selector = ",".join(f"{label}={json.dumps(text)}" for label, text in pairs)
+            series.append({"series": f"{name}{{{selector}}}", "values": f"{value}x5"})
+    # This includes pending alerts. The test machine's own disk may be nearly full.
+    check = {"expr": 'ALERTS{alertname!="NeedletailDiskNearlyFull"}', "eval_time": "5m", "exp_samples": []}
+    test = {"interval": "1m", "input_series": series, "promql_expr_test": [check]}
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": [test]}))
+    done = promtool("test", "rules", tmp_path / "test.yml")
+    assert done.returncode == 0, done.stdout
