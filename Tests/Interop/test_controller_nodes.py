@@ -80,6 +80,18 @@ def test_controllers_vote_and_are_not_brokers(new_split_cluster):
     assert "3 voters" in cluster.controller_tool("cluster", "status")
 
 
+def test_a_broker_creates_topics_automatically_with_its_own_defaults(tmp_path):
+    cluster = SplitCluster(tmp_path, 1, 1, {"auto.create.topics.enable": "true"})
+    cluster.brokers[0].properties |= {"num.partitions": "5", "offsets.topic.num.partitions": "2"}
+    try:
+        cluster.start().write("automatic", RECORDS)
+        cluster.commit("readers", "automatic", 1)
+        counts = {name: len(found) for name, found in cluster.topics().items()}
+        assert counts == {"automatic": 5, "__consumer_offsets": 2}
+    finally:
+        cluster.close()
+
+
 def test_a_restored_controller_cannot_elect_a_lagging_one(new_split_cluster):
     cluster = new_split_cluster(3, 1)
     complete, lagging, restored = cluster.controllers

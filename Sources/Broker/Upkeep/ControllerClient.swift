@@ -56,7 +56,8 @@ package final class ControllerClient {
         let missing = names.filter { loop.image.topicIDs[$0] == nil }
         if missing.isEmpty { return loop.post(callback.mail([:])) }
         submit(
-            .autoCreateTopics(missing), deadline: loop.now.adding(milliseconds: Self.autoCreationTimeoutMs)
+            AutoCreation(loop.image, loop.broker.config).command(for: missing),
+            deadline: loop.now.adding(milliseconds: Self.autoCreationTimeoutMs)
         ) { [loop] outcome in
             var errors: [ExactText: ErrorCode] = [:]
             if case .done(.topicsCreated(let created)) = outcome {
