@@ -8,7 +8,7 @@ from broker import needletail
 from cluster import Cluster
 from scram_session import LoginFailed, Session
 from secured import AUTHORIZER, USERS, SecuredCluster, password, sasl_config, scram_login, write_config
-from split_cluster import controller_address
+from split_cluster import SplitCluster, controller_address, set_roles
 from wire import API_VERSIONS, METADATA, PRODUCE, Connection, frame, metadata_body
 
 CLUSTER_AUTHORIZATION_FAILED, MISMATCHED_ENDPOINT_TYPE = 31, 114
@@ -149,6 +149,30 @@ def test_the_command_line_tool_uses_the_listeners_tls_and_sasl(tmp_path):
         assert len(cluster.voters()) == 3
     finally:
         cluster.shut_down()
+
+
+@pytest.mark.parametrize("roles", ["controller", "broker,controller"])
+def test_a_plaintext_controller_listener_is_no_way_around_the_brokers_sasl(tmp_path, roles):
+    login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";'
+    properties = {
+        "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+        "listener.name.plaintext.plain.sasl.jaas.config": login,
+    }
+    cluster = SplitCluster(tmp_path, 1, 1, properties)
+    (controller,) = cluster.controllers
+    set_roles(controller, roles)
+    try:
+        cluster.start()
+        assert "controller.listener.allow.anonymous" in cluster.controller_tool("cluster", "quorum", code=1)
+        with Session(address(controller)) as session, pytest.raises((OSError, EOFError)):
+            session.ask("CreateTopics", 7, topics=[{"name": "t", "numPartitions": 1, "replicationFactor": 1}])
+        controller.properties["controller.listener.allow.anonymous"] = "true"
+        controller.restart()
+        assert "leader" in cluster.controller_tool("cluster", "quorum")
+    finally:
+        cluster.close()
 
 
 def test_format_refuses_voters_that_could_never_log_in_to_each_other(tmp_path):

@@ -55,6 +55,11 @@ package final class DescribeClusterHandler: AnyBrokerHandler {
     private func rejection(
         of request: DescribeClusterRequest, by own: EndpointType, _ context: RequestContext
     ) -> (ErrorCode, String)? {
+        if own == .controller,
+            ControllerListener.refuses(context.origin, loop.broker.config, in: loop.topology.image)
+        {
+            return (.clusterAuthorizationFailed, ControllerListener.anonymousRefusal)
+        }
         // As in Kafka, a controller requires this of every client, since they all begin with this request.
         if own == .controller,
             let denial = loop.permissions(for: context).denial(of: Access(.alter, .cluster))

@@ -22,6 +22,10 @@ package struct BrokerConfig: Sendable {
     package var isControllerOnly: Bool { !quorum.hasBrokerRole }
     /// The names in `controller.listener.names` that this node listens on.
     package var controllerListeners: [String] = []
+    /// Every client listener requires SASL or a certificate.
+    package var authenticatesAllClients = false
+    /// `controller.listener.allow.anonymous`
+    package var allowsAnonymousControllerClients = false
     /// The first directory is `metadata.log.dir`, and takes no partitions.
     package var hasMetadataOnlyDirectory = false
     /// How many data loops the host runs.

@@ -86,6 +86,13 @@ package final class RequestDispatcher {
                 [("api.key", "\(apiKey)"), ("api.version", "\(version)")])
         }
         let client = connection.client
+        if connection.isOnControllerListener, !ControllerListener.isGreeting(apiKey),
+            ControllerListener.refuses(client.origin, loop.broker.config, in: loop.topology.image)
+        {
+            return connections.reject(
+                connection, "Closed an anonymous connection to a controller listener.",
+                [("reason", ControllerListener.anonymousRefusal)])
+        }
         var clientID: String?
         if isSupported {
             let range = try readStringRange(frame.bytes, &at, flexible: false, "clientId")

@@ -1,3 +1,4 @@
+import Authentication
 import Broker
 import CLinux
 import Glibc
@@ -8,6 +9,7 @@ import Metadata
 import Platform
 import Ports
 import Synchronization
+import TLS
 import Vocabulary
 
 /// A running broker: its disks, listeners, threads and HTTP, put together and taken apart in the right order.
@@ -51,6 +53,9 @@ package final class Node: Sendable {
         var config = settings.broker
         config.endpoints = Self.endpoints(settings.advertised, open.clients)
         config.controllerListeners = open.controllers.map(\.name)
+        config.authenticatesAllClients = settings.listeners.allSatisfy(settings.authenticatesClients)
+        let allowsAnonymous = config.properties["controller.listener.allow.anonymous"] ?? ""
+        config.allowsAnonymousControllerClients = ConfigDefinition.trimmed(allowsAnonymous).lowercased() == "true"
         let controller = config.quorum.endpoint.map { Listener(name: $0.listener, host: $0.host, port: UInt16(clamping: $0.port)) }
         config.quorum.endpoint = Self.endpoints([controller].compactMap { $0 }, open.controllers).first
         let syncNumbers = SyncNumbers()
@@ -282,6 +287,14 @@ package final class Node: Sendable {
         withUnsafeTemporaryAllocation(of: CChar.self, capacity: 256) { name in
             gethostname(name.baseAddress!, 255) == 0 ? String(cString: name.baseAddress!) : "localhost"
         }
+    }
+}
+
+extension BrokerSettings {
+    fileprivate func authenticatesClients(of listener: Listener) -> Bool {
+        let security = broker.security[listener.name]
+        let needsCertificate = tls.contains { $0.name == listener.name && $0.settings.clientAuthentication == .required }
+        return !security.allowsPlaintext && (security.securityProtocol.usesSASL || needsCertificate)
     }
 }
 

@@ -16,6 +16,12 @@ extension ConfigCatalogue {
                 first is advertised to the quorum.
                 """)
         add(
+            "controller.listener.allow.anonymous", .boolean, "false", .any, .medium,
+            does: """
+                Serve admin clients that a controller listener does not authenticate, even if all the brokers' \
+                listeners authenticate theirs. Needletail only.
+                """)
+        add(
             "controller.quorum.voters", .list, "", .any, .high,
             does: """
                 Voter addresses as id@host:port, used to find the quorum, and by 'format' as the initial \
