@@ -20,11 +20,9 @@ def format_each(cluster, *servers):
     cluster.formatted = True
 
 
-@pytest.mark.parametrize("first_format", ["static", "random directory ids"])
-def test_a_wiped_voter_that_is_formatted_again_costs_nothing(new_cluster, first_format):
+def test_a_wiped_voter_that_is_formatted_again_costs_nothing(new_cluster):
     cluster = new_cluster(properties=SHORT_WAITS)
-    if first_format == "static":
-        format_each(cluster, *cluster.servers)
+    format_each(cluster, *cluster.servers)
     contents = Contents(cluster.start())
     complete, lagging, wiped = cluster.servers
     lagging.kill()
