@@ -22,6 +22,7 @@ from broker import eventually
 from cluster import Cluster, logged, write_snapshot
 from coordination import client
 from secured import AUTHORIZER
+from split_cluster import set_roles
 
 ARCHIVES = Path(__file__).with_name("StoredData")
 # Brokers dial the addresses in their metadata log. These ports are below the range of other tests' brokers.
@@ -160,6 +161,22 @@ def write_transactions(cluster: Cluster) -> None:
                 producer.abort_transaction(30)
 
 
+def register_controller(cluster: Cluster, number: int) -> None:
+    """Leaves the registration of a stopped controller-only node. Its own directory is not archived."""
+    server = cluster.add()
+    cluster.servers.remove(server)
+    server.wipe()
+    server.program = cluster.servers[0].program
+    server.properties["node.id"] = str(number)
+    set_roles(server, "controller")
+    cluster.format_to_join(server)
+    try:
+        assert server.start(40).stop(30) == 0
+    finally:
+        server.kill()
+        server.wipe()
+
+
 def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     """Fills the cluster, and returns the manifest."""
     configs = {"records": {"max.message.bytes": "500000"}, "trimmed": {}}
@@ -172,6 +189,9 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         write_security(cluster, "in-snapshot")
         # With an authorizer, the request for a snapshot would need credentials.
         restart(cluster, with_acls=False)
+    controllers = [101, 102] if level >= 5 and len(cluster.servers) > 1 else []
+    for number in controllers[:1]:
+        register_controller(cluster, number)
     for topic, config in configs.items():
         cluster.create(topic, config=config)
     write_records(cluster, "trimmed")
@@ -179,6 +199,10 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     for server in cluster.servers:
         write_snapshot(server)
     write_znodes(cluster, "/stored/in-log")
+    if controllers:
+        register_controller(cluster, controllers[1])
+        register_controller(cluster, 103)
+        cluster.tool("cluster", "unregister", 103)
     cluster.create("deleted")
     admin = AdminClient(cluster.client_config())
     result(admin.delete_topics(["deleted"]))
@@ -199,6 +223,7 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     return {
         "brokers": len(cluster.servers),
         "metadata.version": level,
+        "controllers": controllers,
         "configs": configs,
         "records": {topic: records_of(cluster, topic) for topic in configs if topic not in tables},
         "tables": tables,

@@ -47,7 +47,7 @@ def check(cluster, manifest):
 
 
 def test_every_released_format_is_stored():
-    released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5"}
+    released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
@@ -78,6 +78,9 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
     cluster.start().wait_in_sync()
     assert cluster.metadata_version() == LATEST_VERSION
     check(cluster, manifest)
+
+    for number in manifest.get("controllers", []):
+        assert "is unregistered" in cluster.tool("cluster", "unregister", number)
 
     # A transaction that was still open would hide this record.
     topic = "transactions" if "transactions" in manifest["records"] else "records"
