@@ -59,6 +59,12 @@ class Follower:
 
         eventually(has_all, 60, what=f"{texts} in {self._out}")
 
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        self._process.send_signal(signal.SIGSTOP)
+        yield
+        self._process.send_signal(signal.SIGCONT)
+
     def interrupt(self) -> int:
         self._process.send_signal(signal.SIGINT)
         return self._process.wait(60)

@@ -110,6 +110,14 @@ def test_options_override_the_fields_of_json_records(broker, cli, topic):
     assert "--format json" in cli("produce", topic, "-f", "json", "-K", ":", code=64).stderr
 
 
+def test_numbers_may_be_strings_and_a_timestamp_in_seconds_gets_a_warning(broker, cli, topic):
+    create_topic(broker.bootstrap, topic, 2, retention_ms=-1)
+    times = {"1767268800000": 1767268800000, "20260101": 1767225600000, 1767268800: 1767268800}
+    lines = "".join(json.dumps({"value": "", "partition": "1", "timestamp": time}) + "\n" for time in times)
+    assert "warning: line 3: timestamp 1767268800 is in 1970" in cli("produce", topic, "-f", "json", stdin=lines).stderr
+    assert [record["timestamp"] for record in cli.records(topic, "--partition", 1)] == list(times.values())
+
+
 BAD_JSON = {
     '{"value":"cut': "invalid JSON at column",
     '{"value":"a"}{"value":"b"}': "invalid JSON",

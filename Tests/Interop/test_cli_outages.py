@@ -1,6 +1,9 @@
 """The client commands while brokers are down, and while topics change under them."""
 
-from broker import eventually
+import signal
+import subprocess
+
+from broker import binary, eventually
 from cluster import SHORT_WAITS
 from commands import Commands, run
 
@@ -63,6 +66,26 @@ def test_follow_reads_a_recreated_topic_and_added_partitions_from_their_beginnin
     assert committed(cli, "g") == [3, 1]
 
 
+def test_follow_continues_after_its_group_was_deleted_or_its_offset_was_trimmed(make_broker, tmp_path):
+    session = {"group.consumer.min.session.timeout.ms": 1000, "group.consumer.session.timeout.ms": 1500}
+    cli = Commands(make_broker(**QUICK_GROUPS, **session).bootstrap)
+    cli("produce", "t", stdin="first\n")
+    with cli.follow(tmp_path / "alone", "t") as alone, cli.follow(tmp_path / "member", "t", "-g", "g") as member:
+        for follower in (alone, member):
+            follower.wait_for("first")
+        with alone.paused(), member.paused():
+            eventually(lambda: cli.objects("group", "list")[0]["state"] == "Empty", 30, 0.3, "an expired session")
+            cli("group", "delete", "g")
+            # A fetch that was under way may still return the first of these.
+            for _ in range(2):
+                cli("produce", "t", stdin="trimmed\n")
+            cli("topic", "trim", "t", "--before", "end", "--yes")
+            cli("produce", "t", stdin="last\n")
+        alone.wait_for("last", "no longer in the log")
+        member.wait_for("last")
+        eventually(lambda: [row["committed"] for row in cli.objects("group", "lag")] == [4], 30, 0.3, "a new commit")
+
+
 def test_commands_while_the_bootstrap_broker_is_down(new_cluster, tmp_path):
     cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
     cluster.create("pair", [[3, 1]])
@@ -97,3 +120,11 @@ def test_a_benchmark_does_not_start_if_it_cannot_save_its_result(broker, topic, 
         assert f"cannot write {path}" in error
         assert run("bench", "disk", tmp_path, "--json", path, code=1).stdout == ""
     assert topic not in cli("topic", "list").stdout.split()
+
+
+def test_an_interrupted_disk_benchmark_says_so(tmp_path):
+    command = [binary(), "bench", "disk", tmp_path, "--max-bytes", "64MiB", "--keep-free", "0", "--progress"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+        assert "measuring" in process.stderr.readline()
+        process.send_signal(signal.SIGINT)
+        assert "interrupted" in process.stderr.read() and process.wait(60) == 130

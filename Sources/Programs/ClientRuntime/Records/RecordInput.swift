@@ -10,6 +10,7 @@ package struct RecordInput {
     /// Replaces each record's own partition.
     let partition: Int32?
     private var reportedErrors = 0
+    private var hasWarnedOfSeconds = false
 
     private static let reportedErrorsMax = 20
 
@@ -33,11 +34,23 @@ package struct RecordInput {
                 guard var record = try parser.record(from: line, at: time) else { continue }
                 record.headers = record.headers.isEmpty ? headers : record.headers + headers
                 record.partition = partition ?? record.partition
+                warnIfSeconds(record.timestamp)
                 return record
             } catch {
                 rejectLine(error.message)
             }
         }
+    }
+
+    /// Such a timestamp is valid, but retention would soon delete its record.
+    private mutating func warnIfSeconds(_ time: Timestamp) {
+        guard (1_000_000_000..<10_000_000_000).contains(time.milliseconds), !hasWarnedOfSeconds else {
+            return
+        }
+        hasWarnedOfSeconds = true
+        complain(
+            "warning: line \(lines.number): timestamp \(time.milliseconds) is in 1970; timestamps are in milliseconds, not seconds"
+        )
     }
 
     /// Counts the last line as bad.

@@ -39,8 +39,8 @@ final class GroupMembership {
         hasNews = false
         switch ErrorCode.of(answer.errorCode) {
         case .none: break
-        case .fencedMemberEpoch, .unknownMemberId:
-            // Others have our partitions by now.
+        case let error where [.fencedMemberEpoch, .unknownMemberId].contains(error) || error == .groupIdNotFound && epoch != 0:
+            // Others have our partitions by now, or the group was deleted after this member expired.
             (epoch, assignment, hasNews) = (0, [:], true)
             return
         case let error where error.isRetriable && groups.session.outageTimeoutMs != nil: throw ClientError.broker(error, answer.errorMessage)

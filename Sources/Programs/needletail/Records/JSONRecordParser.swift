@@ -79,7 +79,9 @@ struct JSONRecordParser: RecordParser {
         json_object_get(object, name).flatMap { $0.pointee.type == JSON_NULL ? nil : $0 }
     }
 
+    /// Many exporters write 64-bit integers as strings.
     private static func integer(_ node: Node) -> Int64? {
+        if let text = string(node) { return Int64(String(decoding: text, as: UTF8.self)) }
         if node.pointee.type == JSON_REAL { return Int64(exactly: json_real_value(node)) }
         return node.pointee.type == JSON_INTEGER ? Int64(json_integer_value(node)) : nil
     }
@@ -132,7 +134,8 @@ struct JSONRecordParser: RecordParser {
 
     /// -1 is Kafka's value for a record without a timestamp.
     private static func timestamp(_ node: Node) throws(LineProblem) -> Timestamp {
-        if let milliseconds = integer(node), milliseconds >= -1 {
+        let isBasicDate = string(node)?.count == "20260101".count
+        if !isBasicDate, let milliseconds = integer(node), milliseconds >= -1 {
             return Timestamp(milliseconds: milliseconds)
         }
         guard let text = string(node) else {
