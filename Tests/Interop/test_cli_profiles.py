@@ -184,6 +184,8 @@ def test_a_profile_has_addresses_for_the_other_ports(two, other):
     run("znode", "create", "/profile", "data")
     assert "needs confirmation" in run("znode", "delete", "/profile", code=1).stderr
     assert run("znode", "get", "/profile", "-z", other.zookeeper).stdout.strip() == "data"
+    login = ("--ca-file", other.directory / "ca.pem", "--user", "alice", "--password-stdin")
+    run("profile", "create", "secure", "-b", other.secure, "--http", other.http, *login, "--use", stdin=PASSWORD)
     assert other.http in run("cluster", "snapshot").stderr
 
 
