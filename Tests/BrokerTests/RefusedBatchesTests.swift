@@ -56,6 +56,18 @@ struct RefusedBatchesTests {
         #expect(topic.partitions[0]!.logEnd == 0)
     }
 
+    @Test func `a batch between two rejected ones of the same read does not overtake the first`() throws {
+        var config = LoopHarness.config()
+        config.produce.maxMessageBytes = 200
+        let topic = try harness.addTopic("orders", config: config)
+        let frames = [300, 1, 300, 1, 300].enumerated().flatMap { index, size in
+            let batch = makeBatch([String(repeating: "x", count: size)], producerID: 5, epoch: 0, sequence: Int32(index))
+            return LoopHarness.frame(makeProduce(topic, batch), version: 13, correlationID: Int32(index))
+        }
+        harness.send(frames, from: harness.connect())
+        #expect(topic.partitions[0]!.logEnd == 0)
+    }
+
     @Test func `what is next is taken, whatever was refused before`() throws {
         let topic = try harness.addTopic("orders")
         let peer = harness.connect()

@@ -50,6 +50,9 @@ struct RefusedBatches {
         let until: Instant
         /// It was not refused, but sent to that broker, which has not answered.
         var isAt: BrokerID?
+        /// The first rejected batch that this one follows. A read's batches are validated before any is appended, so those
+        /// between the two are still to be checked.
+        var first: (sequence: Int32, request: RequestNumber)?
     }
 
     /// Two generations: anybody can invent producers.
@@ -89,9 +92,13 @@ struct RefusedBatches {
     private mutating func note(_ batch: SentBatch, _ now: Instant, isAt leader: BrokerID?) {
         // An old answer comes too late where that batch, or one before it, was sent again meanwhile.
         if let last = self[batch.place], batch.request.isBefore(last.request), !Self.follows(last.sequence, batch.sequence) { return }
+        var first: (sequence: Int32, request: RequestNumber)?
+        if let last = self[batch.place], last.request.isBefore(batch.request), Self.follows(batch.sequence, last.sequence) {
+            first = last.first ?? (last.isAt == nil ? (last.sequence, last.request) : nil)
+        }
         if recent.count >= Self.countMax { (recent, older) = ([:], recent) }
         let until = now.adding(milliseconds: Int64(min(max(0, batch.timeoutMs), Self.timeoutMsMax)) + Self.marginMs)
-        recent[batch.place] = Last(sequence: batch.sequence, request: batch.request, until: until, isAt: leader)
+        recent[batch.place] = Last(sequence: batch.sequence, request: batch.request, until: until, isAt: leader, first: first)
         end = max(end ?? until, until)
     }
 
@@ -105,7 +112,11 @@ struct RefusedBatches {
     /// Whether a batch was sent behind one that was refused, or that is at another broker than it goes to itself. If not, its producer has begun
     /// to send again.
     mutating func isBehind(_ batch: SentBatch, goingTo leader: BrokerID? = nil, now: Instant) -> Bool {
-        guard var last = self[batch.place], batch.request.isAfter(last.request) else { return false }
+        guard var last = self[batch.place] else { return false }
+        guard batch.request.isAfter(last.request) else {
+            guard let first = last.first, batch.request.isBefore(last.request) else { return false }
+            return first.request.isBefore(batch.request) && Self.follows(batch.sequence, first.sequence)
+        }
         if let broker = last.isAt, broker == leader { return false }
         guard Self.follows(batch.sequence, last.sequence), last.behind > 0, now < last.until else {
             forget(batch.place)
