@@ -11,6 +11,21 @@ struct ContainerEnvironmentTests {
         ).properties.resolved
     }
 
+    @Test func `a security variable replaces the file's value, and reaches every listener`() {
+        let variables = [
+            "KAFKA_CFG_LISTENERS": "CLIENT://:1,INTERNAL://:2",
+            "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "CLIENT:SASL_SSL,INTERNAL:SSL",
+            "KAFKA_CFG_LISTENER_NAME_INTERNAL_SSL_TRUSTSTORE_LOCATION": "internal.pem",
+            "KAFKA_TLS_CLIENT_AUTH": "required", "KAFKA_CLIENT_PASSWORDS": "new",
+        ]
+        let login = "listener.name.client.plain.sasl.jaas.config"
+        let properties = read(variables, file: "ssl.client.auth=none\n\(login)=old")
+        #expect(properties["ssl.client.auth"] == "required" && properties[login]?.contains("new") == true)
+        #expect(properties["ssl.truststore.location"]?.hasSuffix("kafka.truststore.jks") == true)
+        let conflict = read(variables.merging(["KAFKA_CFG_SSL_CLIENT_AUTH": "none"]) { $1 })
+        #expect(conflict.problems.map(\.place) == ["KAFKA_TLS_CLIENT_AUTH"])
+    }
+
     @Test(arguments: [
         ("KAFKA_BROKER_RACK", "broker.rack"), ("KAFKA_CFG_BROKER_RACK", "broker.rack"),
         ("KAFKA_ZOOKEEPER_TICKTIME", "zookeeper.tickTime"),

@@ -4,7 +4,7 @@ import Vocabulary
 
 /// Turns the TLS and SASL variables of Bitnami's image into properties and SCRAM users.
 ///
-/// Properties that the operator has set win. The image's well-known default users and passwords are never created.
+/// These variables replace a file's values, and must not contradict other variables. The image's well-known default users and passwords are never created.
 struct BitnamiSecurity {
     private typealias Variable = EnvironmentVariables.Variable
     private typealias User = (name: String, password: String)
@@ -69,9 +69,10 @@ struct BitnamiSecurity {
 
     private func configureTLS(_ listeners: DeclaredListeners, _ properties: inout Properties) {
         // Unlike Kafka, the image requires client certificates by default.
-        let clientAuth = found["KAFKA_TLS_CLIENT_AUTH"]
-        properties.setDefault(
-            "ssl.client.auth", clientAuth?.value ?? "required", place: clientAuth?.name ?? "default")
+        if let variable = found["KAFKA_TLS_CLIENT_AUTH"] {
+            Self.set("ssl.client.auth", to: variable, &properties)
+        }
+        properties.setDefault("ssl.client.auth", "required")
         for variable in listenerClientAuth {
             guard
                 let listener = listeners.names.first(where: { "KAFKA_TLS_\($0)_CLIENT_AUTH" == variable.name }
@@ -81,9 +82,7 @@ struct BitnamiSecurity {
                     variable.name, "no TLS listener has this name; correct or unset the variable")
                 continue
             }
-            properties.setDefault(
-                TLSListenerSettings.prefix(of: listener) + "ssl.client.auth", variable.value,
-                place: variable.name)
+            Self.set(TLSListenerSettings.prefix(of: listener) + "ssl.client.auth", to: variable, &properties)
         }
         let type = found["KAFKA_TLS_TYPE"]?.value.uppercased() ?? "JKS"
         guard type == "JKS" || type == "PEM" else {
@@ -94,24 +93,48 @@ struct BitnamiSecurity {
                 properties.setDefault("ssl.\(store).password", password.value, place: password.name)
             }
         }
-        configureStores(isPEM: type == "PEM", &properties)
+        configureStores(isPEM: type == "PEM", listeners, &properties)
     }
 
-    private func configureStores(isPEM: Bool, _ properties: inout Properties) {
+    /// - Parameter value: what the variable means for this property, if that is not its own value.
+    private static func set(
+        _ name: String, to variable: Variable, value: String? = nil, _ properties: inout Properties
+    ) {
+        let value = value ?? variable.value
+        guard let before = properties.property(name),
+            before.place.hasPrefix("KAFKA_") || before.place.hasPrefix("--override ")
+        else {
+            return properties.set(name, value, place: variable.name)
+        }
+        if before.place.hasPrefix("KAFKA_"), before.value.exact != value.exact {
+            properties.refuse(
+                variable.name, "\(before.place) gives '\(name)' another value; unset one of them")
+        }
+    }
+
+    private func configureStores(isPEM: Bool, _ listeners: DeclaredListeners, _ properties: inout Properties)
+    {
         func path(_ name: String) -> String {
             let paths = directories.map { "\($0)/certs/\(name)" }
             return paths.first(where: EnvironmentVariables.exists) ?? paths[0]
         }
-        let names = properties.properties.map(\.name)
-        func isSet(_ suffixes: String...) -> Bool {
-            names.contains { name in suffixes.contains(where: name.hasSuffix) }
+        let configured = properties
+        /// For all TLS listeners.
+        func isSet(_ names: String...) -> Bool {
+            listeners.names.filter { listeners[$0].usesTLS }.allSatisfy { listener in
+                names.contains {
+                    configured[$0] ?? configured[TLSListenerSettings.prefix(of: listener) + $0] != nil
+                }
+            }
         }
         let place = found["KAFKA_TLS_TYPE"]?.name ?? "default"
-        // Without a trust store the system's authorities would be trusted, so a missing file must be an error.
-        if !isSet("ssl.truststore.location", "ssl.truststore.certificates") {
-            let given = found["KAFKA_TLS_TRUSTSTORE_FILE"]
-            let file = given?.value ?? path(isPEM ? "kafka.truststore.pem" : "kafka.truststore.jks")
-            properties.set("ssl.truststore.location", file, place: given?.name ?? place)
+        if let variable = found["KAFKA_TLS_TRUSTSTORE_FILE"] {
+            Self.set("ssl.truststore.location", to: variable, &properties)
+        } else if !isSet("ssl.truststore.location", "ssl.truststore.certificates") {
+            // Without a trust store the system's authorities would be trusted, so a missing file must be an error.
+            properties.set(
+                "ssl.truststore.location", path(isPEM ? "kafka.truststore.pem" : "kafka.truststore.jks"),
+                place: place)
         }
         if isSet("ssl.keystore.location", "ssl.keystore.key") { return }
         guard isPEM else {
@@ -181,9 +204,9 @@ struct BitnamiSecurity {
             + options.map { "\(Self.quoted($0.0))=\(Self.quoted($0.1))" }
         let name =
             "\(TLSListenerSettings.prefix(of: listener))\(mechanism.rawValue.lowercased()).sasl.jaas.config"
-        properties.setDefault(
-            name, entry.joined(separator: " ") + ";",
-            place: Self.saslVariables.compactMap { found[$0] }.first?.name ?? "default")
+        // There are users, so one of the variables is set.
+        let variable = Self.saslVariables.compactMap { found[$0] }[0]
+        Self.set(name, to: variable, value: entry.joined(separator: " ") + ";", &properties)
     }
 
     private func refuseTwoPasswords(of user: String, _ properties: inout Properties) {
