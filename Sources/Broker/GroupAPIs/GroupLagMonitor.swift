@@ -37,7 +37,8 @@ final class GroupLagMonitor {
         for machine in machines {
             positions += machine.uncommittedPositions(atMost: Metrics.groupLagsMax - positions.count)
         }
-        let partitions = Set(positions.map(\.partition)).filter { reader.leader(of: $0) != nil }
+        let partitions = Set(positions.map(\.partition))
+        // A partition without a leader keeps its last offsets, so that an outage does not lower the lag.
         bounds = bounds.filter { partitions.contains($0.key) && $0.value.topicID == topicID(of: $0.key) }
         reader.bounds(of: partitions.sorted()) { [unowned self, positions] found in
             bounds.merge(found) { $1 }
