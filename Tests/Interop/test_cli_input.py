@@ -47,12 +47,17 @@ def test_text_lines(cli, topic, data, options, expected):
     assert pairs(cli, topic) == expected
 
 
-@pytest.mark.parametrize(("data", "cause"), [("a\n".encode("utf-16"), "UTF-16"), (b"a\rb\r", "carriage returns")])
-def test_input_that_would_be_misread_is_sent_only_with_raw(cli, topic, data, cause):
+def test_utf16_input_is_sent_only_with_raw(cli, topic):
+    data = "a\n".encode("utf-16")
     error = cli("produce", topic, stdin=data, code=1).stderr
-    assert "line 1" in error and cause in error and cli.records(topic) == []
+    assert "line 1" in error and "UTF-16" in error and cli.records(topic) == []
     cli("produce", topic, "--raw", stdin=data)
     assert cli("consume", topic).stdout.encode(errors="surrogateescape") == data + b"\n"
+
+
+def test_a_carriage_return_does_not_end_a_line(cli, topic):
+    assert "so it is one record" in cli("produce", topic, stdin=b"a\rb").stderr
+    assert cli("consume", topic).stdout == "a\rb\n"
 
 
 def test_unreadable_input_is_an_error(broker, topic, tmp_path):

@@ -113,3 +113,7 @@ def test_trim_deletes_nothing_without_confirmation_or_with_a_mistake(broker, cli
 def test_a_dry_run_reports_that_a_compacted_topic_cannot_be_trimmed(broker, cli, topic):
     create_topic(broker.bootstrap, topic, cleanup_policy="compact")
     assert "compact,delete" in cli("topic", "trim", topic, "--before", "end", "--dry-run", code=1).stderr
+
+
+def test_trim_needs_a_unit_for_an_age(cli, topic):
+    assert "needs a unit" in cli("topic", "trim", topic, "--before", "ago:30", "--yes", code=64).stderr

@@ -157,3 +157,10 @@ def test_values_are_set_described_and_unset(make_broker, tmp_path):
 def test_a_mistake_is_explained(broker, arguments, code, message):
     output = config(broker, *arguments.split(), code=code)
     assert message in output and "hunter2" not in output
+
+
+def test_a_pasted_key_is_neither_printed_nor_sent(broker, tmp_path):
+    file = tmp_path / "key.properties"
+    file.write_text("listener.name.plaintext.ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nhunter2\n")
+    output = config(broker, "set", "--broker", "1", "--from-file", str(file), code=1)
+    assert "key.properties:2" in output and "hunter2" not in output + broker.log()

@@ -65,11 +65,10 @@ package struct LineReader {
 
     /// Such input would silently become wrong records.
     private mutating func checkEncoding() {
-        let remedy = "or pass --raw to send the bytes as they are"
         if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
-            stop("line 1: the input is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8', \(remedy)")
+            stop("line 1: the input is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8', or pass --raw to send the bytes as they are")
         } else if isAtEnd, !bytes.contains(Self.lineFeed), bytes.contains(Self.carriageReturn) {
-            stop("line 1: the input has carriage returns but no line feed; convert its line endings, \(remedy)")
+            complain("warning: line 1: the input has carriage returns but no line feed, so it is one record")
         }
     }
 

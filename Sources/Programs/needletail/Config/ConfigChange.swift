@@ -50,6 +50,15 @@ struct ConfigSet: ParsableCommand {
             throw Failure.failed("\(fromFile ?? "the file") has no properties; nothing was changed")
         }
         let target = resource.target
+        // The lines of a key that lacks backslashes read as names, which the broker would echo and audit.
+        if let catalogue = target.catalogue,
+            let secret = properties.properties.firstIndex(where: { catalogue[$0.name]?.isSensitive == true }),
+            let stray = properties.properties[secret...].first(where: { catalogue[$0.name] == nil })
+        {
+            throw Failure.failed(
+                "\(stray.place): unknown config, or part of a secret; end each continued line with a backslash. Nothing was changed"
+            )
+        }
         try options.apply(
             changes.map { ($0.name, target.catalogue == nil ? Self.level($0.value) : $0.value) }, to: target)
     }

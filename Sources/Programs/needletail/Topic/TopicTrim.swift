@@ -28,13 +28,21 @@ struct TopicTrim: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "The first position to keep: an offset, a time, ago:AGE or end.", valueName: "position"),
-        transform: LogPosition.init(argument:))
+        transform: Self.position)
     var before: LogPosition
     @Option(name: .shortAndLong, help: "Trim only this partition. May be repeated. (default: all)")
     var partition: [Int32] = []
     @Flag(help: "Print the new start offsets without deleting anything.") var dryRun: Bool = false
     @Flag(help: "Do not ask for confirmation.") var yes: Bool = false
     @Flag(help: "Print one line of JSON per partition.") var json: Bool = false
+
+    /// Elsewhere `ago:30` means seconds, which here would turn a forgotten `d` into an empty topic.
+    private static func position(_ argument: String) throws -> LogPosition {
+        if argument.hasPrefix("ago:"), argument.last?.isLetter != true {
+            throw ValidationError("the age needs a unit, such as 90m, 2h or 7d")
+        }
+        return try LogPosition(argument: argument)
+    }
 
     func validate() throws {
         if TopicName.isInternal(name) {
