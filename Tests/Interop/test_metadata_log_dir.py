@@ -92,3 +92,37 @@ def test_a_voter_moves_its_metadata_log_by_fetching_it_again(new_cluster):
     cluster.wait_in_sync()
     assert cluster.values("orders") == RECORDS
     assert (metadata / LOG).is_dir() and not (server.log_dirs[0] / LOG).exists()
+
+
+def test_voters_without_their_metadata_volumes_do_not_start_a_new_cluster(new_cluster):
+    cluster = new_cluster()
+    volumes_of = {server: separate(server) for server in cluster.servers}
+    cluster.start().create("orders", [[1, 2, 3]])
+    cluster.write("orders", RECORDS)
+    cluster.stop()
+
+    # Each start script formats what it takes for a new volume.
+    for server, metadata in volumes_of.items():
+        metadata.rename(server.directory / "unmounted")
+        cluster.format_as_initial_voter(server)
+    waits = {server: len(logged(server, "Waiting for a quorum")) for server in cluster.servers}
+    for server in cluster.servers:
+        server.launch()
+    eventually(lambda: all(len(logged(s, "Waiting for a quorum")) > n for s, n in waits.items()), 60, what="the wait")
+    cluster.crash()
+
+    for server, metadata in volumes_of.items():
+        shutil.rmtree(metadata)
+        (server.directory / "unmounted").rename(metadata)
+    assert cluster.start().values("orders") == RECORDS
+
+
+def test_a_single_controller_does_not_format_a_missing_volume(new_cluster):
+    (server,) = new_cluster(1).servers
+    server.properties |= {
+        "process.roles": "controller",
+        "listeners": f"CONTROLLER://{server.host}:{server.quorum_port}",
+        "controller.listener.names": "CONTROLLER",
+    }
+    separate(server)
+    assert "is mounted" in refused_start(server)

@@ -83,3 +83,15 @@ def test_an_ambiguous_format_is_refused_and_writes_nothing(tmp_path, properties,
     done = format_alone(server, *options)
     assert done.returncode == 1 and message in done.stderr, done.stderr
     assert not server.log_dirs[0].exists()
+
+
+def test_standalone_cannot_be_repeated_by_a_start_script(new_cluster):
+    cluster = new_cluster()
+    server = cluster.servers[0]
+    server.properties.pop("controller.quorum.voters", None)
+    server.properties["controller.quorum.bootstrap.servers"] = ",".join(
+        f"{s.host}:{s.quorum_port}" for s in cluster.servers
+    )
+    done = format_alone(server, "--cluster-id", cluster.id, "--standalone", "--ignore-formatted")
+    assert done.returncode == 1 and "a second cluster" in done.stderr
+    assert format_alone(server, "--cluster-id", cluster.id, "--standalone").returncode == 0

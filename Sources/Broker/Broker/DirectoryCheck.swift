@@ -34,7 +34,7 @@ package enum DirectoryCheck {
         }
         try DirectoryRoles.check(disks, config)
         try BrokerStart.checkMetadataPlace(disks, isAlone: config.quorum.isAlone)
-        if let first = disks.first, !config.quorum.isAlone {
+        if let first = disks.first, !config.quorum.isAlone || config.isControllerOnly {
             try checkFormatted(first, clusterID: cluster?.id)
         }
         return cluster?.id

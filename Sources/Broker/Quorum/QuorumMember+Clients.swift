@@ -38,7 +38,7 @@ extension QuorumMember {
             if let voter = voters.voter(line.id) {
                 if (voter.host, voter.port) == (line.host, line.port) { continue }
                 changes.append(.updateVoter(Voter(key: voter.key, host: line.host, port: line.port)))
-            } else if let directory = state.metadata.committed.node(line.id)?.directories.first {
+            } else if let directory = metadataDirectory(of: line.id) {
                 let key = ReplicaKey(id: line.id, directory: directory)
                 changes.append(.addVoter(Voter(key: key, host: line.host, port: line.port)))
             } else {
@@ -47,6 +47,13 @@ extension QuorumMember {
         }
         if changes.count > 1 { throw .unimplemented }
         return changes.first
+    }
+
+    /// A separate `metadata.log.dir` is not in a broker's registration, and only the leader sees it in the fetches.
+    private func metadataDirectory(of id: BrokerID) -> UUID128? {
+        guard let registered = state.metadata.committed.node(id)?.directories else { return nil }
+        let fetching = replica.raft.replicas.filter { $0.key.id == id }.map(\.key.directory)
+        return fetching.count == 1 && !registered.contains(fetching[0]) ? fetching[0] : registered.first
     }
 
     package var figures: QuorumFigures {

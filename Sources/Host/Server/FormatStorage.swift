@@ -66,6 +66,11 @@ final class FormatStorage {
     private var firstPath: String { directories.first?.path ?? "" }
     var clusterID: String? { directories.first?.identity?.clusterID }
 
+    /// The node has run before, so its cluster exists. A directory that cannot be read counts as used.
+    var hasUsedLaterDirectory: Bool {
+        directories.dropFirst().contains { !$0.isNew && (try? DirectoryOwnership.hasBeenUsed($0.disk)) ?? true }
+    }
+
     func hasLaterDirectory(_ id: UUID128) -> Bool { directories.dropFirst().contains { $0.identity?.directoryID == id } }
 
     /// What is said of the cluster's id here, and where.

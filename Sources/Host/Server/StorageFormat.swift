@@ -84,7 +84,8 @@ package struct StorageFormat {
             }
         for storage in fresh { try storage.writeIdentities() }
         for storage in fresh {
-            let known = set.contains { $0.id.value == storage.member.settings.nodeID } ? set : []
+            let isInitial = !storage.hasUsedLaterDirectory && set.contains { $0.id.value == storage.member.settings.nodeID }
+            let known = isInitial ? set : []
             try storage.writeUsers(BootstrapUsers(users: scramUsers, isInitialVoter: !known.isEmpty))
             try storage.writeVoters(known)
         }
@@ -134,6 +135,9 @@ package struct StorageFormat {
 
     /// The voters whose directory ids are fixed before any directory is formatted.
     private func listedVoters(_ storage: FormatStorage, _ clusterID: String) -> [QuorumVoter] {
+        // Such a node only joins. Voters whose metadata volumes are all missing would otherwise start an empty
+        // cluster, and set their partitions aside.
+        if storage.hasUsedLaterDirectory { return [] }
         let settings = storage.member.settings
         switch voters {
         case .given(let given): return given
@@ -158,6 +162,12 @@ package struct StorageFormat {
                         "\(storage.leftAloneWhy); nothing was changed. Use --ignore-formatted to skip "
                         + "formatted directories")
             }
+        }
+        if voters == .standalone, let storage = fresh.first, !storage.member.settings.broker.quorum.isAlone {
+            let message =
+                "after the loss of this volume, a script that repeats --standalone would start a second cluster with the same id. "
+                + "Run it once without --ignore-formatted, and use --no-initial-voters in the script"
+            return [SettingsProblem(place: storage.member.file, message: message)]
         }
         guard !kept.isEmpty, !fresh.isEmpty, voters == .members else { return [] }
         // The first voters of one cluster must all be told the same set, or two quorums would think that they are it.

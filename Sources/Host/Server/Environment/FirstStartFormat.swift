@@ -42,7 +42,8 @@ package enum FirstStartFormat {
     ) -> StorageFormat? {
         let quorum = settings.broker.quorum
         let hasStaticVoters = !(properties["controller.quorum.voters"] ?? "").isEmpty
-        let mayHavePeers = hasStaticVoters || !quorum.isAlone || environment.initialVoters != nil
+        let mayHavePeers =
+            hasStaticVoters || !quorum.hasBrokerRole || !quorum.isAlone || environment.initialVoters != nil
         guard mayHavePeers || !environment.scramUsers.isEmpty else { return nil }
         var format = StorageFormat()
         format.ignoresFormatted = true

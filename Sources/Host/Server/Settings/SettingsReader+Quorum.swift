@@ -46,8 +46,13 @@ extension SettingsReader {
 
     /// A listener on all interfaces has no address of its own, so it is advertised as `controller.quorum.voters` lists it.
     private func endpoint(of me: BrokerID, _ listener: Listener) -> BrokerConfig.Endpoint {
-        let listed = list("controller.quorum.voters").compactMap(QuorumSettings.Place.init(voter:)).first { $0.id == me }
-        guard let listed, ["", "0.0.0.0", "::"].contains(listener.host), listener.port != 0 else {
+        let voters = list("controller.quorum.voters").compactMap(QuorumSettings.Place.init(voter:))
+        let wildcards = ["", "0.0.0.0", "::"]
+        // A sole voter often lists itself under an address that is of no use to other machines.
+        let isLocal = { (host: String) in voters.count == 1 && (["localhost", "::1"].contains(host) || host.hasPrefix("127.")) }
+        guard let listed = voters.first(where: { $0.id == me }), !wildcards.contains(listed.host), !isLocal(listed.host),
+            wildcards.contains(listener.host), listener.port != 0
+        else {
             return BrokerConfig.Endpoint(listener: listener.name, host: listener.host, port: Int32(listener.port))
         }
         return BrokerConfig.Endpoint(listener: listener.name, host: listed.host, port: Int32(listed.port))
