@@ -11,6 +11,17 @@ struct ContainerEnvironmentTests {
         ).properties.resolved
     }
 
+    @Test(arguments: [("0", false), ("1", true)])
+    func `a single voter at this node's address must have its id`(id: String, isValid: Bool) {
+        let properties = read([
+            "KAFKA_NODE_ID": "1", "KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
+            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "CONTROLLER:PLAINTEXT, PLAINTEXT: PLAINTEXT",
+            "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS": "\(id)@localhost:9093",
+        ])
+        #expect(((try? BrokerSettings(properties)) != nil) == isValid)
+    }
+
     @Test func `a security variable replaces the file's value, and reaches every listener`() {
         let variables = [
             "KAFKA_CFG_LISTENERS": "CLIENT://:1,INTERNAL://:2",

@@ -118,7 +118,7 @@ final class FormatStorage {
                 }
             }
             let found = (try? directory.disk.list(""))?.filter(\.isDirectory).map(\.name).sorted() ?? []
-            let foreign = found.first { $0 != "lost+found" && $0 != "__cluster_metadata-0" }
+            let foreign = found.first { !["lost+found", ".snapshot", ".zfs", "__cluster_metadata-0"].contains($0) }
             return foreign.map {
                 "\(directory.path) is not empty: it holds \($0). Use another directory, or empty it"
             }

@@ -70,7 +70,12 @@ enum ForeignProperties {
         }
         if clientProperties.contains(name) { return "it is a client property; remove it" }
         if name == "logs.dir" { return "Kafka does not read it either; the data directories are log.dirs" }
-        if name.hasPrefix("confluent.") { return "only Confluent Platform reads it; remove it" }
+        if ["confluent.", "kafka.rest."].contains(where: name.hasPrefix) {
+            return "only Confluent Platform reads it; remove it"
+        }
+        if name.hasPrefix("cruise.control.") {
+            return "only Cruise Control's Java plugin reads it; remove it"
+        }
         if ["rsm.config.", "rlmm.config."].contains(where: name.hasPrefix) {
             return "tiered storage is not supported; remove it"
         }

@@ -1,4 +1,5 @@
 import Loops
+import Quorum
 import Vocabulary
 
 /// The quorum's and ZooKeeper's properties.
@@ -67,6 +68,12 @@ extension SettingsReader {
             }
         }
         var places = voters.filter { $0.id != me }
+        // Such a node would wait for itself, and be formatted to join a quorum that does not exist.
+        if voters.count == 1, let other = places.first, let listener,
+            let address = Listener("CONTROLLER://\(hostAndPort(other.host, other.port))"), Self.isSame(address, listener)
+        {
+            add("controller.quorum.voters", "voter \(other.id!) has this node's address, but node.id is \(me); use one id for both")
+        }
         if !places.isEmpty, places.count < voters.count, listener == nil {
             add(
                 "controller.quorum.voters",

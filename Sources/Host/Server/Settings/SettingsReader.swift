@@ -109,8 +109,8 @@ struct SettingsReader {
         var found: [String: String] = [:]
         for item in list(name) {
             guard let colon = item.lastIndex(of: ":") else { continue }
-            found[String(item[..<colon]).uppercased()] = String(item[item.index(after: colon)...])
-                .uppercased()
+            found[ConfigDefinition.trimmed(String(item[..<colon])).uppercased()] =
+                ConfigDefinition.trimmed(String(item[item.index(after: colon)...])).uppercased()
         }
         return found
     }
