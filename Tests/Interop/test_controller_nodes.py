@@ -58,6 +58,8 @@ def test_controllers_vote_and_are_not_brokers(new_split_cluster):
     for controller in cluster.controllers:
         assert "kafka" not in controller.ready and controller.ready["controller"] == controller_address(controller)
         assert http_get(controller, "/health")[0] == 200
+        level = ["--loggers", controller.number, "root=info", "--bootstrap-controller", controller_address(controller)]
+        assert needletail("config", "set", *level).returncode == 0
         assert not list(controller.log_dirs[0].glob("placed-*"))
         with client(controller.zookeeper) as znodes:
             znodes.create(f"/written-through-{controller.number}")

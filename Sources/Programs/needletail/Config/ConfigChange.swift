@@ -99,7 +99,7 @@ struct ConfigUnset: ParsableCommand {
 struct ConfigChangeOptions: ParsableArguments {
     @Flag(help: "Validate the changes without applying them.") var dryRun: Bool = false
     @Flag(help: "Print the changes as JSON.") var json: Bool = false
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
 
     /// - Parameter changes: a nil value removes the stored one.
     func apply(_ changes: [(name: String, value: String?)], to target: ConfigTarget) throws {

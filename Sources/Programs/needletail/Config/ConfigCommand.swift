@@ -35,7 +35,7 @@ struct ConfigDescribe: ParsableCommand {
     @Argument(help: "Show only these.") var names: [String] = []
     @Flag(help: "Include the built-in defaults.") var all: Bool = false
     @Flag(help: "Print the configuration as JSON.") var json: Bool = false
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var connection: QuorumConnectionOptions
 
     func run() throws {
         let target = resource.target

@@ -16,6 +16,13 @@ struct ConfigSession {
         session = try AdminSession(connection, clientID: "needletail-config")
     }
 
+    init(_ connection: QuorumConnectionOptions) throws {
+        session =
+            connection.bootstrapController == nil
+            ? try AdminSession(connection.common, clientID: "needletail-config")
+            : try AdminSession(connection)
+    }
+
     /// Sorted by name.
     func describe(_ target: ConfigTarget) throws -> [Config] {
         var resource = DescribeConfigsRequest.DescribeConfigsResource()
@@ -81,6 +88,7 @@ struct ConfigSession {
         guard running.contains(id) else {
             throw Failure.failed(
                 "broker \(id) is not running in this cluster; the running brokers are \(running.map(String.init).joined(separator: ", "))"
+                    + (session.usesControllers ? "" : ". A controller-only node needs --bootstrap-controller")
             )
         }
         return .broker(BrokerID(id))
