@@ -233,9 +233,11 @@ def test_a_target_with_other_data_is_refused(pair, new_cluster):
     )
     assert list(target.topics()) == ["taken"]
     assert "cannot become a mirror" in target.tool("topic", "alter", "taken", "--config", "mirror.source=a/b", code=1)
-    assert "other data" in mirror(target, target, "--once", code=1)
+    assert "the same cluster" in mirror(target, target, "--once", code=1)
 
     mirror(source, target, "--once", "--exclude-topic", "taken")
+    assert "swapped" in mirror(target, source, "--once", code=1)
+    assert "topic taken is not mirrored" in mirror(source, target, *PROMOTE, "--all", code=1)
     other = new_cluster(1).start()
     other.create("free")
     assert "a mirror of another cluster" in mirror(other, target, "--once", code=1)
@@ -244,3 +246,29 @@ def test_a_target_with_other_data_is_refused(pair, new_cluster):
     assert "2 source clusters" in target.tool("mirror", "promote", "--all", "--force", code=1)
     assert "no mirrored topic matches 'taken'" in target.tool("mirror", "promote", "taken", "--force", code=1)
     assert target.values("taken") == {0: [b"own"]}
+
+
+def test_promotion_reports_what_a_consumer_would_miss(pair):
+    source, target = pair
+    for topic, policy in [("a.b", "delete"), ("axb", "compact")]:
+        source.create(topic, config={"cleanup.policy": policy})
+        send(source, topic, numbered(0, 5))
+    source.commit("g", "a.b", 4)
+    mirror(source, target, "--once")
+
+    # The usual way to purge a compacted topic.
+    source.tool("topic", "alter", "axb", "--config", "cleanup.policy=delete")
+    source.tool("topic", "trim", "axb", "--before", "end", "--yes")
+    source.tool("topic", "alter", "axb", "--config", "cleanup.policy=compact")
+    mirror(source, target, "--once")
+    assert bounds(target, "axb") == (5, 5)
+
+    source.commit("g", "a.b", 1)
+    target.tool("topic", "trim", "a.b", "--before", 2, "--yes")
+    output = mirror(source, target, *PROMOTE, "a.b", code=1)
+    assert "offsets 0 to 1 were deleted only on the target" in output and "group g has a later offset" in output
+    target.tool("group", "delete", "g")
+    send(source, "a.b", numbered(5, 6))
+    output = mirror(source, target, *PROMOTE, "a.b", "--force")
+    assert "promoted a.b" in output and "axb" not in output
+    assert bounds(target, "a.b") == (2, 6) and target.committed("g", "a.b") == 1

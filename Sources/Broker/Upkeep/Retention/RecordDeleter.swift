@@ -110,8 +110,8 @@ package final class RecordDeleter {
             return .failure(topology.error(forMissing: id.partition, ofTopicNamed: id.topic))
         }
         if let refusal = partition.refusalToWrite(inSyncMin: 0) { return .failure(refusal.code) }
-        // A topic that is only compacted must keep the last value of every key.
-        if topic.config.log.cleanupCompact, !topic.config.log.cleanupDelete {
+        // A topic that is only compacted must keep the last value of every key. A mirror repeats what its source has deleted.
+        if topic.config.log.cleanupCompact, !topic.config.log.cleanupDelete, !topic.config.log.isMirror {
             return .failure(.policyViolation)
         }
         let checkpoints = loop.directories.index(of: partition.disk).flatMap {

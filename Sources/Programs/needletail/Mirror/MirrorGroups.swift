@@ -11,6 +11,7 @@ final class MirrorGroups {
     struct Group {
         let name: String
         let hasMembersAtSource: Bool
+        let wasJoinedOnTarget: Bool
         /// The source's offsets in the mirrored partitions.
         let offsets: Offsets
         /// Partitions in which the target's offset is later, and stays.
@@ -22,6 +23,7 @@ final class MirrorGroups {
     private struct Listed {
         let coordinator: BrokerID
         let hasMembers: Bool
+        let wasJoined: Bool
     }
 
     private let source: MirrorCluster
@@ -58,6 +60,7 @@ final class MirrorGroups {
             for (name, all) in zip(names, wanted) {
                 var group = Group(
                     name: name.text, hasMembersAtSource: atSource[name]!.hasMembers,
+                    wasJoinedOnTarget: atTarget[name]?.wasJoined ?? false,
                     offsets: all.filter { ends[$0.key] != nil })
                 if group.offsets.isEmpty { continue }
                 var changes: Offsets = [:]
@@ -114,7 +117,8 @@ final class MirrorGroups {
                     // Share groups keep their positions elsewhere.
                     if group.groupType.lowercased() == "share" { continue }
                     found[group.groupId.exact] = Listed(
-                        coordinator: broker, hasMembers: !["", "Empty", "Dead"].contains(group.groupState))
+                        coordinator: broker, hasMembers: !["", "Empty", "Dead"].contains(group.groupState),
+                        wasJoined: !group.protocolType.isEmpty)
                 }
             }
             return found

@@ -58,10 +58,6 @@ struct MirrorInventory {
                     ? sourceConfigs["delete.retention.ms"].flatMap { Int64($0.value) } ?? .max : nil)
         }
 
-        /// DeleteRecords needs it.
-        var allowsDeletion: Bool {
-            ConfigDefinition.list(targetConfigs["cleanup.policy"]?.value ?? "").contains("delete")
-        }
     }
 
     /// Sorted by name.
@@ -84,8 +80,24 @@ struct MirrorInventory {
         }
         let sourceView = link.hasSource ? try source.metadata() : ClusterView()
         let targetView = try target.metadata()
+        if link.hasSource, sourceView.clusterID == targetView.clusterID,
+            sourceView.brokers == targetView.brokers
+        {
+            throw MirrorError(
+                "the source and the target are the same cluster; --from names the old one, and --bootstrap the new one"
+            )
+        }
         let sourceConfigs = link.hasSource ? try source.configs(of: selected(sourceView)) : [:]
         let targetConfigs = try target.configs(of: selected(targetView))
+        if let id = targetView.clusterID, id != sourceView.clusterID,
+            let name = sourceConfigs.filter({
+                $0.value[MirrorConfig.source]?.value.hasPrefix(id + "/") == true
+            }).keys.min()
+        {
+            throw MirrorError(
+                "the source's topic \(name.text) is a mirror of the target; are --from and --bootstrap swapped?"
+            )
+        }
         let cluster = sourceView.clusterID ?? ""
         topics = Set(sourceConfigs.keys).union(targetConfigs.keys).sorted().compactMap { name in
             let from = sourceConfigs[name] == nil ? nil : sourceView.topics[name]
@@ -141,7 +153,7 @@ struct MirrorInventory {
         guard isOfCluster else {
             let what = topic.isMirror ? "a mirror of another cluster" : "other data"
             return .refused(
-                "the target has a topic of that name with \(what); delete it there, or skip it with --exclude-topic"
+                "the target has a topic of that name with \(what); check the addresses, then skip it with --exclude-topic or delete it on the target"
             )
         }
         // A source that had no topic ids may have been upgraded since.

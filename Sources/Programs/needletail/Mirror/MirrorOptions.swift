@@ -45,7 +45,7 @@ struct SourceOptions: ParsableArguments {
     }
 }
 
-/// Selects names by regular expressions that match whole names.
+/// Selects names by regular expressions that match whole names. A plain name with dots matches only itself.
 struct NameFilter {
     private let included: [NamePattern]
     private let excluded: [NamePattern]
@@ -53,7 +53,8 @@ struct NameFilter {
     /// - Parameter included: none selects every name.
     init(included: [String], excluded: [String]) throws {
         func compile(_ text: String) throws -> NamePattern {
-            do { return try NamePattern(text) } catch {
+            let isPlain = text.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) }
+            do { return try NamePattern(isPlain ? text.replacing(".", with: "[.]") : text) } catch {
                 throw ValidationError("'\(text)' is not a regular expression: \(error.message)")
             }
         }
@@ -67,7 +68,7 @@ struct NameFilter {
 
     /// The patterns that select none of these names.
     func unmatched(by names: [String]) -> [String] {
-        included.filter { !names.contains(where: $0.matches) }.map(\.text)
+        included.filter { !names.contains(where: $0.matches) }.map { $0.text.replacing("[.]", with: ".") }
     }
 }
 

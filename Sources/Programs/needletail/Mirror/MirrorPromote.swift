@@ -22,6 +22,8 @@ struct MirrorPromote: ParsableCommand {
 
     @Argument(help: ArgumentHelp("The topics to promote.", valueName: "regex")) var topics: [String] = []
     @Flag(help: "Promote all mirrored topics.") var all: Bool = false
+    @Option(help: ArgumentHelp("Leave these topics as they are. May be repeated.", valueName: "regex"))
+    var excludeTopic: [String] = []
     @OptionGroup var source: SourceOptions
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var groups: MirrorGroupOptions
@@ -36,7 +38,7 @@ struct MirrorPromote: ParsableCommand {
 
     @Flag(
         help:
-            "Do not contact the source, for when it is lost. Records and offsets that were not copied are given up."
+            "Promote in spite of problems, and give up what was not copied. Omit --from if the source is lost."
     )
     var force: Bool = false
 
@@ -49,18 +51,18 @@ struct MirrorPromote: ParsableCommand {
                 "Name the source cluster with --from HOST:PORT, or pass --force if it is lost.")
         }
         if quietFor.milliseconds < 2000 { throw ValidationError("--quiet-for must be at least 2s.") }
-        _ = try NameFilter(included: topics, excluded: [])
+        _ = try NameFilter(included: topics, excluded: excludeTopic)
     }
 
     func run() throws {
         try connection.target().allow(force && !dryRun ? .destructive : .change)
         try runMirrorCommand {
-            let link = try MirrorLink(source: force ? nil : source, target: connection)
+            let link = try MirrorLink(source: source, target: connection)
             try link.connect()
-            let filter = try NameFilter(included: topics, excluded: [])
+            let filter = try NameFilter(included: topics, excluded: excludeTopic)
             var inventory = try MirrorInventory(link, selecting: filter)
-            let known = inventory.topics.filter { $0.isMirror || $0.state == .promoted }
-            let mirror = force ? "mirrored topic" : "mirror of this source"
+            let known = inventory.topics.filter { link.hasSource ? $0.hasSameSourceCluster : true }
+            let mirror = link.hasSource ? "mirror of this source" : "mirrored topic"
             if let pattern = filter.unmatched(by: known.map(\.name)).first {
                 throw MirrorError("no \(mirror) matches '\(pattern)'")
             }
@@ -68,8 +70,8 @@ struct MirrorPromote: ParsableCommand {
                 throw MirrorError("the target has no \(mirror); run 'needletail mirror --from' first")
             }
             var ends: [TopicPartition: Int64] = [:]
-            if !force { ends = try finishCopy(link, &inventory, filter) }
-            let mirrors = inventory.topics.filter(\.isMirror)
+            if link.hasSource { ends = try finishCopy(link, &inventory, filter) }
+            let mirrors = known.filter(\.isMirror)
             let clusters = Set(
                 mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
             if all, clusters.count > 1 {
@@ -82,7 +84,7 @@ struct MirrorPromote: ParsableCommand {
             if dryRun { return mirrors.forEach { print("would promote \($0.name)") } }
             link.copy([])
             try promote(mirrors, MirrorCluster(link: link, side: .target))
-            guard !ends.isEmpty else { return }
+            guard !ends.isEmpty, !force else { return }
             if let place = try MirrorCluster(link: link, side: .source).offsets(of: Array(ends.keys)).first(
                 where: { $0.value != ends[$0.key] })?.key
             {
@@ -99,7 +101,7 @@ struct MirrorPromote: ParsableCommand {
     {
         let report = MirrorReport()
         func requireNoProblems() throws {
-            if !report.problems.isEmpty { throw MirrorError("nothing was promoted") }
+            if !report.problems.isEmpty, !force { throw MirrorError("nothing was promoted") }
         }
         let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
         if try topics.addPartitions(to: inventory.topics) {
@@ -108,7 +110,8 @@ struct MirrorPromote: ParsableCommand {
         }
         inventory.topics.filter(\.isMirror).compactMap(\.refusal).forEach(report.problem)
         for topic in inventory.topics where !topic.isMirror && topic.state != .promoted {
-            report.warnOnce("topic \(topic.name) is not mirrored")
+            report.problem(
+                "topic \(topic.name) is not mirrored; run the mirror again, or skip it with --exclude-topic")
         }
         for topic in inventory.topics where topic.lacksPartitions {
             report.problem("topic \(topic.name) has more partitions on the source")
@@ -138,6 +141,14 @@ struct MirrorPromote: ParsableCommand {
             report.problem(
                 "topic \(name) has new records or an open transaction on the source; stop its producers")
         }
+        let starts = try [MirrorCopier.Side.source, .target].map {
+            try MirrorCluster(link: link, side: $0).offsets(of: Array(ends.keys), at: MirrorRequests.earliest)
+        }
+        for place in ends.keys.sorted() where starts[1][place]! > starts[0][place]! {
+            report.problem(
+                "\(place): offsets \(starts[0][place]!) to \(starts[1][place]! - 1) were deleted only on the target; "
+                    + "delete the topic there to copy it again, or pass --force")
+        }
         check(before, after, ends, report)
         try requireNoProblems()
         return ends
@@ -160,10 +171,14 @@ struct MirrorPromote: ParsableCommand {
                 )
             } else if let problem = group.problem {
                 report.problem("group \(group.name): \(problem); solve that, or skip it with --exclude-group")
-            } else if let place = group.aheadOnTarget.min() {
-                report.warnOnce(
-                    "group \(group.name) has a later offset in \(place) on the target than on the source, and keeps it"
+            } else if let place = group.aheadOnTarget.min(), !group.wasJoinedOnTarget {
+                report.problem(
+                    "group \(group.name) has a later offset in \(place) on the target than on the source; "
+                        + "delete the group on the target to copy it again, or keep that offset with --exclude-group"
                 )
+            } else if group.hasMembersAtSource {
+                report.warnOnce(
+                    "group \(group.name) still has members on the source, which will not see new records")
             }
         }
     }

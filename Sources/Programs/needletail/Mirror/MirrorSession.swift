@@ -24,6 +24,7 @@ final class MirrorSession {
 
     /// Refuses to start, before anything is changed, if a selected topic cannot be created or holds other data.
     func check() throws -> (inventory: MirrorInventory, missingACLs: Int) {
+        try topics.requireMirrorSupport()
         let inventory = try MirrorInventory(link, selecting: filter)
         for pattern in filter.unmatched(by: inventory.topics.map(\.name)) {
             report.warnOnce("no topic matches --topic '\(pattern)' yet")
@@ -66,6 +67,11 @@ final class MirrorSession {
         for topic in inventory.topics
         where report.problems.isEmpty && (topic.state == .new || topic.lacksPartitions) {
             report.problem("topic \(topic.name) was not copied completely; run the command again")
+        }
+        for copy in link.copier.copies.sorted(by: { $0.place < $1.place }) {
+            guard let source = copy.source, source.stable < source.end else { continue }
+            report.warnOnce(
+                "\(copy.place): an open transaction holds back the records from offset \(source.stable) on")
         }
         try topics.trim(inventory)
         try copyGroups(isFinal: true)

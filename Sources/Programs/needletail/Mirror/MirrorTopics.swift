@@ -40,6 +40,29 @@ final class MirrorTopics {
         )
     }
 
+    /// Comes before any advice to delete a topic on the target, which could be the operator's Kafka.
+    func requireMirrorSupport() throws {
+        guard let result = try validateTopic(configs: [(MirrorConfig.source, "probe/")]) else { return }
+        switch ErrorCode.of(result.errorCode) {
+        case .invalidConfig:
+            throw MirrorError(
+                "the target is not Needletail, or is too old for mirror topics; are --from and --bootstrap swapped?"
+            )
+        case .unsupportedVersion:
+            throw MirrorError("the target: \(brokerProblem(.unsupportedVersion, result.errorMessage))")
+        default: break
+        }
+    }
+
+    private func validateTopic(configs: [(name: String, value: String)]) throws -> CreateTopicsResponse
+        .CreatableTopicResult?
+    {
+        let name = "needletail-mirror-\(UInt64.random(in: 0 ... .max))"
+        let request = AdminRequests.createTopics(
+            [name], partitions: 1, replicationFactor: 1, configs: configs, validateOnly: true)
+        return try target.call(request).topics.first
+    }
+
     // MARK: - Topics and partitions
 
     /// - Returns: the topics that could not be created, each with its reason.
@@ -163,19 +186,14 @@ final class MirrorTopics {
 
     /// The response to a validated creation lists a topic's configs. Without that, every inherited config is copied.
     private func readDefaults() throws {
-        let name = "needletail-mirror-\(UInt64.random(in: 0 ... .max))"
-        let request = AdminRequests.createTopics(
-            [name], partitions: 1, replicationFactor: 1, configs: [], validateOnly: true)
-        for config in try target.call(request).topics.first?.configs ?? [] {
-            defaults[config.name] = config.value
-        }
+        for config in try validateTopic(configs: [])?.configs ?? [] { defaults[config.name] = config.value }
     }
 
     // MARK: - Log start offsets
 
     /// Deletes the records that the source has deleted.
     func trim(_ inventory: MirrorInventory) throws {
-        let deletable = Set(inventory.topics.filter(\.allowsDeletion).compactMap(\.target?.id))
+        let deletable = Set(inventory.mirrored.map(\.targetID))
         trimmed = trimmed.filter { deletable.contains($0.key) }
         var due: [TopicPartition: (id: TopicID, offset: Int64)] = [:]
         for copy in target.link.copier.copies
