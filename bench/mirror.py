@@ -16,7 +16,6 @@ import time
 from pathlib import Path
 
 from confluent_kafka import Producer
-
 from peers import started
 
 RECORD_BYTES = 1024
