@@ -190,7 +190,7 @@ final class LagReader {
     }
 }
 
-/// Reads the batches of local partitions, in the work pool.
+/// Reads the batches of local partitions, in the work pool. The loop reads `found` only after the work has ended.
 private final class LocalTimeReads: Work, @unchecked Sendable {
     private static let readsPerStep: Int = 16
 

@@ -125,9 +125,3 @@ extension Array {
         stride(from: 0, to: count, by: size).map { Array(self[$0..<Swift.min(count, $0 + size)]) }
     }
 }
-
-extension MirroredTopic {
-    var places: [TopicPartition] {
-        (0..<Int32(partitionCount)).map { TopicPartition(topic: name, partition: $0) }
-    }
-}

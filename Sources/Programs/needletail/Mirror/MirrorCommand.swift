@@ -74,7 +74,7 @@ struct MirrorCopy: ParsableCommand {
             "How often to copy topics, configs, ACLs and offsets, and to print progress.", valueName: "time"))
     var interval: TimeSpan = TimeSpan(milliseconds: 5000)
 
-    @Flag(help: "Exit when everything that the source had at the start is copied.")
+    @Flag(help: "Exit when everything that was committed at the start is copied.")
     var once: Bool = false
 
     @Flag(help: "Check both clusters and print what would be copied.")
