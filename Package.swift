@@ -133,8 +133,9 @@ let modules: [Module] = [
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Records", "Client"]),
     Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS"],
          packages: ["Histogram"]),
+    Module(layer: .programs, name: "CAssets", kind: .c, exclude: ["console", "report", "openapi.json"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
-         uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
+         uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "CAssets", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
                 "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime", "TLS", "Cryptography", "Authentication"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
@@ -248,7 +249,11 @@ let staticLink = LinkerSetting.unsafeFlags(
         + module.packages.map { .product(name: $0, package: products[$0]!.package) }
     let swiftSettings = swiftSettings + [.unsafeFlags(module.optimization.flags, .when(configuration: .release))]
     switch module.kind {
-    case .c: return .target(name: module.name, dependencies: dependencies, path: module.path)
+    case .c:
+        let chart = module.name == "CAssets" ? Context.environment["NEEDLETAIL_CHART_JS"] : nil
+        return .target(
+            name: module.name, dependencies: dependencies, path: module.path, exclude: module.exclude,
+            cSettings: chart.map { [.define("NEEDLETAIL_CHART_JS", to: "\"\($0)\"")] })
     case .cxx(let library):
         return .target(name: module.name, path: module.path, linkerSettings: [.linkedLibrary(library), .linkedLibrary("stdc++")])
     case .system(let pkgConfig, let apt):
