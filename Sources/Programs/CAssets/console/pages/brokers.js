@@ -1,0 +1,163 @@
+// @ts-check
+// The list of brokers, and the page of one.
+
+import { request } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { UNKNOWN, bytes, count, plural, words } from "../lib/format.js";
+import { Resource, reloadAll } from "../lib/resource.js";
+import { href, navigate } from "../lib/router.js";
+import { keep } from "../lib/view.js";
+import { configList } from "../ui/configs.js";
+import { dialog, isOpen, opener, toast } from "../ui/dialog.js";
+import { emptyState, notFoundState, placeholder, staleNotice, whenLoaded } from "../ui/states.js";
+import { table } from "../ui/table.js";
+import { tabs } from "../ui/tabs.js";
+import { trafficCharts } from "../ui/traffic.js";
+import { action, badge, card, facts, meter, muted, name, notice, pageHeader, stats } from "../ui/widgets.js";
+
+/** @typedef {import("../lib/dom.js").Content} Content */
+
+const BROKER_TONES = { up: "good", fenced: "danger", unreachable: "danger" };
+const DISK_TONES = { ok: "good", low: "warning", full: "danger", offline: "danger" };
+
+const address = ({ host, port }) => (host === null ? null : `${host.includes(":") ? `[${host}]` : host}:${port}`);
+const usedFraction = (disk) => (disk.totalBytes && disk.usableBytes !== null ? 1 - disk.usableBytes / disk.totalBytes : null);
+
+function brokerBadges(broker) {
+  return [
+    badge(words(broker.state), BROKER_TONES[broker.state]),
+    broker.isController && badge("Controller", "info"),
+    broker.cordoned && badge("Cordoned", "warning"),
+  ];
+}
+
+function diskUsage(disk) {
+  const used = usedFraction(disk);
+  if (used === null) return disk.state === "offline" ? badge("Offline", "danger") : muted(UNKNOWN);
+  return h("div.usage", { title: disk.path },
+    meter(used, "Disk space used", disk.state === "ok" ? "info" : DISK_TONES[disk.state]),
+    `${bytes(disk.usableBytes)} free`);
+}
+
+/**
+ * @param {any[]} brokers
+ * @param {boolean} [isDetailed]
+ * @returns {Content}
+ */
+export function brokerTable(brokers, isDetailed = false) {
+  /** @type {import("../ui/table.js").Column[]} */
+  const details = [
+    ["Address", (broker) => h("span.mono", null, name(address(broker))), "nowrap"],
+    ["Rack", (broker) => name(broker.rack)],
+    ["Connections", (broker) => count(broker.connections), "number"],
+  ];
+  return table("Brokers", [
+    ["Broker", ({ id }) => h("a", { href: href(["brokers", id]) }, `Broker ${id}`), "nowrap"],
+    ["State", (broker) => h("div.badges", null, brokerBadges(broker))],
+    ...(isDetailed ? details : []),
+    ["Leaders", (broker) => count(broker.leaders), "number"],
+    ["Replicas", (broker) => count(broker.replicas), "number"],
+    ["Size", (broker) => bytes(broker.sizeBytes), "number"],
+    ["Disks", ({ disks }) => (disks.length ? disks.map(diskUsage) : muted(UNKNOWN))],
+  ], brokers, (broker) => broker.id);
+}
+
+/**
+ * @param {Resource} cluster
+ * @returns {Content}
+ */
+export function brokersPage(cluster) {
+  return [
+    pageHeader({ title: "Brokers", subtitle: "Open a broker for its traffic, disks and configuration, or to drain it." }),
+    h("div.card", null, whenLoaded(cluster, (data) => brokerTable(data.brokers, true))),
+  ];
+}
+
+function disksCard({ disks }) {
+  if (!disks.length) return card("Disks", null, emptyState("No disk information", "The broker reports its disks while it is up."));
+  return card("Disks", null, table("Disks", [
+    ["Log directory", (disk) => h("span.mono", null, name(disk.path))],
+    ["State", ({ state }) => badge(state === "ok" ? "OK" : words(state), DISK_TONES[state])],
+    ["Capacity", (disk) => bytes(disk.totalBytes), "number"],
+    ["Usage", diskUsage],
+  ], disks, (disk) => disk.path));
+}
+
+function drainPlan({ partitions, bytes: size, moves }) {
+  if (!partitions) return notice("info", "The broker has no replicas to move. Draining only cordons it.");
+  return [
+    facts([["Partitions to move", count(partitions)], ["Data to copy", bytes(size)]]),
+    h("div.card.preview", null, table("Planned moves", [
+      ["Topic", (move) => name(move.topic)],
+      ["Partition", (move) => move.partition, "number"],
+      ["New replicas", (move) => move.replicas.join(", ")],
+      ["To copy", (move) => bytes(move.bytes), "number"],
+    ], moves)),
+    moves.length < partitions && h("p.hint", null, `The first ${moves.length} moves are shown.`),
+  ];
+}
+
+function drainDialog(id) {
+  const url = `brokers/${id}/drain`;
+  const plan = keep(url, () => {
+    const resource = new Resource((signal) => request("POST", url, { body: { dryRun: true }, signal }));
+    resource.intervalMs = 0;
+    resource.reload();
+    return resource;
+  });
+  const submit = async () => {
+    const { partitions } = await request("POST", url, { body: { dryRun: false } });
+    if (partitions) navigate(href(["reassignments"]), { replace: true });
+    return `Cordoned broker ${id}, and started ${plural(partitions, "reassignment")}.`;
+  };
+  return dialog({ title: `Drain broker ${id}`, confirm: "Drain broker", submit, isDestructive: true, isWide: true, canSubmit: !!plan.data },
+    h("p", null, "This cordons the broker and moves all its replicas to other brokers. All moves start at once, without a throttle."),
+    plan.data ? drainPlan(plan.data) : plan.error ? notice("danger", plan.error.message) : placeholder(plan));
+}
+
+async function setCordoned(id, isCordoned) {
+  try {
+    await request(isCordoned ? "PUT" : "DELETE", `brokers/${id}/cordon`);
+    toast(isCordoned ? `Cordoned broker ${id}. It receives no new replicas.` : `Uncordoned broker ${id}.`);
+    reloadAll();
+  } catch (error) {
+    toast(error.message, "danger");
+  }
+}
+
+/**
+ * @param {string} id
+ * @param {Resource} cluster
+ * @returns {Content}
+ */
+export function brokerPage(id, cluster) {
+  const broker = cluster.data?.brokers.find((candidate) => String(candidate.id) === id);
+  const header = pageHeader({
+    title: ["Broker ", name(id)],
+    parent: ["Brokers", "#/brokers"],
+    badges: broker && brokerBadges(broker),
+    actions: broker && [
+      action(broker.cordoned ? "Uncordon" : "Cordon", () => setCordoned(id, !broker.cordoned), { icon: "cordon" }),
+      opener("drain", "Drain", { icon: "exit", kind: "risky" }),
+    ],
+  });
+  if (!cluster.data) return [header, h("div.card", null, placeholder(cluster))];
+  if (!broker) return [header, notFoundState("No broker with this id is registered.")];
+  return [
+    header,
+    staleNotice(cluster),
+    stats([
+      { label: "Address", value: h("span.small", null, name(address(broker))) },
+      { label: "Rack", value: name(broker.rack) },
+      { label: "Leaders", value: count(broker.leaders) },
+      { label: "Replicas", value: count(broker.replicas) },
+      { label: "Size", value: bytes(broker.sizeBytes) },
+      { label: "Connections", value: count(broker.connections) },
+    ]),
+    tabs([
+      { id: "status", label: "Status", isMetrics: true, view: () => [trafficCharts(broker.id), disksCard(broker)] },
+      { id: "configuration", label: "Configuration", view: () => configList(`brokers/${id}/configs`) },
+    ]),
+    isOpen("drain") && drainDialog(id),
+  ];
+}

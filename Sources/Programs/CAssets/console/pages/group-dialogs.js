@@ -1,0 +1,105 @@
+// @ts-check
+// The actions on groups: reset offsets, and delete.
+
+import { groupUrl, request } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { count, plural } from "../lib/format.js";
+import { href, navigate } from "../lib/router.js";
+import { keep } from "../lib/view.js";
+import { dialog } from "../ui/dialog.js";
+import { field, input, integerInput, select, timeInput, toTimeInput } from "../ui/forms.js";
+import { table } from "../ui/table.js";
+import { muted, name, notice } from "../ui/widgets.js";
+
+/** @typedef {import("../lib/dom.js").Content} Content */
+
+const MAX_PREVIEW_ROWS = 500;
+/** @type {[string, string][]} */
+const TARGETS = [["earliest", "Earliest"], ["latest", "Latest"], ["offset", "An offset"], ["timestamp", "A time"]];
+
+function activeWarning({ members }) {
+  return members > 0 && notice("warning", `The group has ${plural(members, "member")}. Stop its consumers first.`);
+}
+
+function resetRequest({ to, topic, partitions, offset, time }) {
+  return {
+    to,
+    topic: topic || undefined,
+    partitions: topic && partitions.trim() ? partitions.split(",").map(Number) : undefined,
+    offset: to === "offset" ? Number(offset) : undefined,
+    timestamp: to === "timestamp" ? new Date(time).getTime() : undefined,
+  };
+}
+
+function effect({ committedOffset, offset }) {
+  if (committedOffset === null) return muted("First commit");
+  if (offset === committedOffset) return muted("No change");
+  return offset < committedOffset ? `Rereads ${count(committedOffset - offset)}` : `Skips ${count(offset - committedOffset)}`;
+}
+
+function previewTable(items) {
+  if (!items.length) return notice("info", "The group has no committed offsets to reset. Choose a topic.");
+  return [
+    h("div.card.preview", null, table("Preview", [
+      ["Topic", (row) => name(row.topic)],
+      ["Partition", (row) => row.partition, "number"],
+      ["Committed", (row) => count(row.committedOffset), "number"],
+      ["New offset", (row) => h("strong", null, count(row.offset)), "number"],
+      ["Effect", effect, "number"],
+    ], items.slice(0, MAX_PREVIEW_ROWS))),
+    items.length > MAX_PREVIEW_ROWS && h("p.hint", null, `The first ${MAX_PREVIEW_ROWS} of ${count(items.length)} partitions are shown.`),
+  ];
+}
+
+/**
+ * Commits exactly the offsets of the preview. A change to the form requires a new preview.
+ * @param {any} group
+ * @returns {Content}
+ */
+export function resetOffsetsDialog(group) {
+  const form = keep("reset-offsets", () => ({ to: "earliest", topic: "", partitions: "", offset: "", time: toTimeInput(Date.now()) }));
+  const body = resetRequest(form);
+  const preview = keep(`reset-preview:${JSON.stringify(body)}`, () => ({ items: /** @type {any[] | null} */ (null) }));
+  const { items } = preview;
+  const submit = async () => {
+    if (!items) {
+      preview.items = (await request("POST", groupUrl(group.id, "/offsets/preview"), { body })).items;
+      return null;
+    }
+    const offsets = items.map(({ topic, partition, offset }) => ({ topic, partition, offset }));
+    await request("PUT", groupUrl(group.id, "/offsets"), { body: { offsets } });
+    return `Reset the offsets of ${plural(offsets.length, "partition")}.`;
+  };
+  const options = {
+    title: "Reset offsets", submit, isWide: true, isDestructive: !!items,
+    confirm: items ? "Reset offsets" : "Preview",
+    canSubmit: !items || (items.length > 0 && !group.members),
+  };
+  const partitionProps = { pattern: "\\s*\\d+(\\s*,\\s*\\d+)*\\s*", title: "Numbers separated by commas", placeholder: "All, or 0, 1, 2" };
+  return dialog(options,
+    activeWarning(group),
+    h("div.fields", null,
+      field("Topic", select(form, "topic", [["", "All with committed offsets"], ...group.topics.map((topic) => [topic, topic])])),
+      field("Partitions", input(form, "partitions", { ...partitionProps, disabled: !form.topic })),
+      field("Reset to", select(form, "to", TARGETS)),
+      form.to === "offset" && field("Offset", integerInput(form, "offset", { required: true })),
+      form.to === "timestamp" && field("Local time", timeInput(form, "time"))),
+    items ? previewTable(items) : h("p.hint", null, "Nothing changes until you confirm the preview."));
+}
+
+/**
+ * @param {any} group
+ * @returns {Content}
+ */
+export function deleteGroupDialog(group) {
+  const submit = async () => {
+    await request("DELETE", groupUrl(group.id));
+    navigate(href(["groups"]), { replace: true });
+    return ["Deleted group ", name(group.id), "."];
+  };
+  return dialog({ title: "Delete group", confirm: "Delete group", submit, isDestructive: true, canSubmit: !group.members },
+    h("p", null,
+      "This permanently deletes ", h("strong", null, name(group.id)), " and its committed offsets. ",
+      "A consumer that joins later starts from its ", h("code", null, "auto.offset.reset"), "."),
+    activeWarning(group));
+}

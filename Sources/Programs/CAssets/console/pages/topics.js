@@ -1,0 +1,53 @@
+// @ts-check
+// The list of topics.
+
+import { h } from "../lib/dom.js";
+import { bytes, count } from "../lib/format.js";
+import { param, setParams } from "../lib/router.js";
+import { isOpen, opener } from "../ui/dialog.js";
+import { pagedList, toggleFilter } from "../ui/table.js";
+import { badge, name, pageHeader, segmented, topicLink } from "../ui/widgets.js";
+import { createTopicDialog } from "./topic-dialogs.js";
+
+/** @typedef {import("../lib/dom.js").Content} Content */
+
+/**
+ * @param {any} topic
+ * @returns {Content}
+ */
+export function topicHealth({ leaderlessPartitions, underReplicatedPartitions }) {
+  if (leaderlessPartitions) return badge(`${count(leaderlessPartitions)} leaderless`, "danger");
+  if (underReplicatedPartitions) return badge(`${count(underReplicatedPartitions)} under-replicated`, "warning");
+  return badge("In sync", "good");
+}
+
+/** @returns {Content} */
+export function topicsPage() {
+  const sort = param("sort") === "size" ? "size" : "name";
+  return [
+    pageHeader({ title: "Topics", actions: opener("create", "Create topic", { icon: "plus", kind: "primary" }) }),
+    pagedList({
+      label: "Topics",
+      url: "topics",
+      params: { sort, internal: param("internal") === "true" },
+      search: "Filter topics",
+      filters: [
+        toggleFilter("Internal topics", "internal"),
+        h("span.grow"),
+        segmented("Sort order", [["name", "By name"], ["size", "By size"]], sort, (value) => setParams({ sort: value, cursor: null })),
+      ],
+      columns: [
+        ["Name", (topic) => [topicLink(topic.name), topic.internal && [" ", badge("Internal")]], "third"],
+        ["State", topicHealth],
+        ["Partitions", (topic) => count(topic.partitions), "number"],
+        ["Replicas", (topic) => topic.replicationFactor, "number"],
+        ["Cleanup", (topic) => name(topic.cleanupPolicy), "nowrap"],
+        ["Records", (topic) => count(topic.records), "number"],
+        ["Size", (topic) => bytes(topic.sizeBytes), "number"],
+      ],
+      key: (topic) => topic.name,
+      empty: ["No topics", "Create a topic to produce records to it."],
+    }),
+    isOpen("create") && createTopicDialog(),
+  ];
+}
