@@ -39,8 +39,14 @@ function effect({ committedOffset, offset }) {
 
 function previewTable(items) {
   if (!items.length) return notice("info", "The group has no committed offsets to reset. Choose a topic.");
+  // The preview takes the focus, so that a second Enter does not confirm it unread.
+  const state = keep("reset-preview-focus", () => ({ isFocused: false }));
+  const ref = (element) => {
+    if (!state.isFocused) element.focus();
+    state.isFocused = true;
+  };
   return [
-    h("div.card.preview", null, table("Preview", [
+    h("div.card.preview", { tabindex: -1, ref }, table("Preview", [
       ["Topic", (row) => name(row.topic)],
       ["Partition", (row) => row.partition, "number"],
       ["Committed", (row) => count(row.committedOffset), "number"],

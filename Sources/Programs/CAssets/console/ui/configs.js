@@ -24,7 +24,8 @@ export function readableValue(property, value) {
 
 function valueCell(config) {
   if (config.value === null) return h("i.muted", null, config.sensitive ? "hidden" : "unset");
-  return [h("span.mono", null, name(config.value)), " ", h("span.muted.nowrap", null, readableValue(config.name, config.value))];
+  const readable = readableValue(config.name, config.value);
+  return [h("span.mono", null, name(config.value)), readable && [" ", h("span.muted.nowrap", null, `(${readable})`)]];
 }
 
 /**
