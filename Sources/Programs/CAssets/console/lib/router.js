@@ -8,6 +8,8 @@ import { redraw } from "./view.js";
 /** The current route. `path` is the encoded form of `segments`. */
 export const route = { path: "", segments: /** @type {string[]} */ ([]), query: new URLSearchParams() };
 
+let routedHash = "";
+
 function decode(segment) {
   try {
     return decodeURIComponent(segment);
@@ -17,6 +19,7 @@ function decode(segment) {
 }
 
 function readLocation() {
+  routedHash = location.hash;
   const [path, ...query] = location.hash.replace(/^#\/?/, "").split("?");
   Object.assign(route, { path, segments: path.split("/").map(decode), query: new URLSearchParams(query.join("?")) });
   redraw();
@@ -70,5 +73,7 @@ export function navigate(target, { replace = false } = {}) {
  * @param {{replace?: boolean}} options
  */
 export function setParams(changes, { replace = true } = {}) {
+  // A timer or a dialog's close event can come between a navigation and its hashchange event.
+  if (location.hash !== routedHash) return;
   navigate(href(route.segments, { ...Object.fromEntries(route.query), ...changes }), { replace });
 }

@@ -88,7 +88,7 @@ export function pageHeader({ title, parent, badges, subtitle, actions }) {
       parent && h("a.parent", { href: parent[1] }, icon("left"), parent[0]),
       h("div.row", null, h("h1", null, title), badges),
       subtitle && h("p.muted", null, subtitle)),
-    h("div.row", null, actions));
+    actions && h("div.row", null, actions));
 }
 
 /**
