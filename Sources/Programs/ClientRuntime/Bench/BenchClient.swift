@@ -9,7 +9,7 @@ package protocol ProducingLoad: AnyObject, ClientMachine {
     var authenticationFailure: String? { get }
     var tally: BenchTally { get }
     func start(at now: Instant, records: Int?)
-    func measure(from now: Instant)
+    func measure(from now: Instant, interval: IntervalLatency?)
     func stop(at now: Instant)
     func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect]
     func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect]
@@ -79,10 +79,10 @@ package enum BenchClient: ClientMachine {
     }
 
     /// Counts from here on.
-    package func measure(from now: Instant) {
+    func measure(from now: Instant, interval: IntervalLatency?) {
         switch self {
-        case .producer(let load): load.measure(from: now)
-        case .consumer(let load): load.measure(from: now)
+        case .producer(let load): load.measure(from: now, interval: interval)
+        case .consumer(let load): load.measure(from: now, interval: interval)
         }
     }
 

@@ -5,6 +5,7 @@ package import Vocabulary
 /// The event loop of a produce, consume or end-to-end benchmark.
 package struct BenchLoop {
     package let driver: SocketDriver<BenchClient>
+    package let timeline = BenchTimeline(latencyKinds: 1)
     private let isEndToEnd: Bool
     private let records: Int?
 
@@ -27,12 +28,36 @@ package struct BenchLoop {
         return clients.allSatisfy(\.isDone)
     }
 
+    /// Discards what the warm-up counted.
+    package func measure(from start: Instant) {
+        for client in clients {
+            client.measure(from: start, interval: isMeasured(client) ? timeline.latencies[0] : nil)
+        }
+    }
+
+    private func isMeasured(_ client: BenchClient) -> Bool {
+        if case .producer = client { !isEndToEnd } else { true }
+    }
+
+    /// Unlike `total`, it does not merge histograms.
+    private var counts: BenchTimeline.Counts {
+        clients.reduce(into: BenchTimeline.Counts()) { sum, client in
+            let tally = client.tally
+            sum.failed += tally.failedRecords
+            guard isMeasured(client) else { return }
+            sum.records += tally.records
+            sum.bytes += tally.bytes
+        }
+    }
+
     /// Runs at least one turn, and continues until `limit`, an interrupt or the end of the load.
     /// - Returns: whether the load has ended.
     package func run(until limit: Instant) -> Bool {
         repeat {
-            driver.turn(until: limit)
-            if driver.isInterrupted || now() >= limit { return isOver }
+            driver.turn(until: min(limit, timeline.due))
+            let time = now()
+            if time >= timeline.due { timeline.endInterval(at: time, counts: counts) }
+            if driver.isInterrupted || time >= limit { return isOver }
         } while !isOver
         return true
     }

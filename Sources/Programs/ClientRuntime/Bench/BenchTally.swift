@@ -18,6 +18,8 @@ package struct BenchTally {
         lowestDiscernibleValue: 1, highestTrackableValue: 3_600_000_000,
         numberOfSignificantValueDigits: .three)
     package var latencyKind = ""
+    /// Also receives every latency, if set.
+    var interval: IntervalLatency?
 
     package init() {}
 
@@ -31,7 +33,9 @@ package struct BenchTally {
 
     package mutating func took(_ nanoseconds: Int64, count: Int = 1) {
         let value = UInt64(min(max(1, nanoseconds / 1_000), 3_599_000_000))
-        if count > 0 { latency.record(value, count: UInt64(count)) }
+        guard count > 0 else { return }
+        latency.record(value, count: UInt64(count))
+        interval?.record(microseconds: UInt32(value), count: UInt64(count))
     }
 
     mutating func failed(_ error: String, records: Int) {

@@ -61,8 +61,9 @@ package final class ClientLoad: ProducingLoad {
         recordsLeft = records ?? .max
     }
 
-    package func measure(from now: Instant) {
+    package func measure(from now: Instant, interval: IntervalLatency?) {
         tally = newTally
+        tally.interval = interval
         measuredFrom = now
     }
 

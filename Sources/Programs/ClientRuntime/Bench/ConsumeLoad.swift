@@ -57,8 +57,9 @@ package final class ConsumeLoad: ClientMachine {
 
     func start() { isStarted = true }
     func stop() { isStopped = true }
-    func measure(from now: Instant) {
+    func measure(from now: Instant, interval: IntervalLatency?) {
         tally = BenchTally()
+        tally.interval = interval
         tally.latencyKind = latencyKind
         measuredFrom = now
     }

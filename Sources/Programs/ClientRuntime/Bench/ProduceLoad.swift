@@ -80,8 +80,9 @@ package final class ProduceLoad: ProducingLoad {
         recordsLeft = records ?? .max
     }
 
-    package func measure(from now: Instant) {
+    package func measure(from now: Instant, interval: IntervalLatency?) {
         tally = newTally
+        tally.interval = interval
         measuredFrom = now
     }
 

@@ -46,7 +46,10 @@ package final class ZnodeLoad: ClientMachine {
     }
 
     /// Counts from here on.
-    package func measure() { tallies = Self.newTallies() }
+    package func measure(intervals: [IntervalLatency]) {
+        tallies = Self.newTallies()
+        for index in tallies.indices { tallies[index].interval = intervals[index] }
+    }
 
     /// Begins nothing new; what is in flight still counts.
     package func stop() { if phase == .running { phase = .draining } }

@@ -20,9 +20,10 @@ struct BenchCommand: ParsableCommand {
               needletail bench end-to-end --create-topic --rate 10k --json result.json
               needletail bench znode create --clients 16 --duration 10s
               needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
+              needletail bench report before.json after.json --report report.html
               needletail bench disk /var/lib/needletail
             """,
-        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchZnode.self, BenchCompare.self, BenchDisk.self])
+        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
 }
 
 struct BenchProduce: ParsableCommand {
@@ -34,6 +35,7 @@ struct BenchProduce: ParsableCommand {
               needletail bench produce --create-topic --rate 50k --keys 1000
               needletail bench produce --compression zstd --payload compressible:0.7
               needletail bench produce --like-client --create-topic --partitions 30
+              needletail bench produce --create-topic --report report.html
             """)
 
     @OptionGroup(title: "Cluster") var connection: ConnectionOptions

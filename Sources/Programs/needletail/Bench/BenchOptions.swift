@@ -151,15 +151,28 @@ struct BenchReporting: ParsableArguments {
             "Write the result as JSON to this file. With -, print JSON instead of the table.",
             valueName: "file"))
     var json: String?
+    @Option(help: ReportFile.help) var report: ReportFile?
     @Flag(
         inversion: .prefixedNo, help: "Show progress on standard error. (default: on for a terminal)")
     var progress: Bool?
-    @Option(help: "A label for this run in the JSON result.") var label: String?
+    @Option(help: "A label for this run in the JSON result and the report.") var label: String?
 
-    func validate() throws { try Self.requireWritable(json) }
+    func validate() throws {
+        try Self.requireWritable(json)
+        try report?.validate(distinctFrom: [json])
+    }
+
+    /// Writes the JSON and the page. If one cannot be written, the other still is.
+    func save(_ result: @autoclosure () -> JSON, hasFailed: Bool) throws {
+        if json == nil, report == nil { return }
+        let result = result()
+        let saved = Result { if let json { try Self.write(result, to: json) } }
+        try report?.write(result: result, hasFailed: hasFailed)
+        try saved.get()
+    }
 
     /// Fails before a run whose result could not be saved. It leaves an existing file as it is.
-    static func requireWritable(_ path: String?) throws {
+    static func requireWritable(_ path: String?, option: String = "--json") throws {
         guard let path, path != "-" else { return }
         var status = stat()
         var problem = stat(path, &status) == 0 ? 0 : errno
@@ -169,19 +182,20 @@ struct BenchReporting: ParsableArguments {
             let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
             problem = access(directory, W_OK | X_OK) == 0 ? 0 : errno
         }
-        if problem != 0 { throw SystemError("cannot write \(path): \(describe(problem)); choose another file for --json") }
+        if problem != 0 { throw SystemError("cannot write \(path): \(describe(problem)); choose another file for \(option)") }
     }
 
     /// - Parameter path: a file, or - for standard output.
-    static func write(_ result: JSON, to path: String) throws {
-        let line = Array("\(result)\n".utf8)
+    static func write(_ result: JSON, to path: String) throws { try write(Array("\(result)\n".utf8), to: path) }
+
+    static func write(_ bytes: [UInt8], to path: String) throws {
         if path == "-" {
-            writeAll(1, line)
+            writeAll(1, bytes)
             return
         }
         let fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o644)
         guard fd >= 0 else { throw Failure.failed("cannot write \(path): \(describe(errno))") }
         defer { close(fd) }
-        guard writeAll(fd, line) else { throw Failure.failed("cannot write \(path): \(describe(errno))") }
+        guard writeAll(fd, bytes) else { throw Failure.failed("cannot write \(path): \(describe(errno))") }
     }
 }

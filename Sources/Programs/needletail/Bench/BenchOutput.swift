@@ -23,7 +23,10 @@ struct BenchOutput: ParsableArguments {
     func report(kind: String, fields: Described, printText: () -> Void) throws {
         if json != "-" { printText() }
         guard let json else { return }
-        let head: Described = [("kind", .string(kind)), ("label", label.map { .string($0) } ?? .null)]
-        try BenchReporting.write(.object(head + fields), to: json)
+        try BenchReporting.write(result(kind: kind, fields: fields), to: json)
+    }
+
+    func result(kind: String, fields: Described) -> JSON {
+        .object([("kind", .string(kind)), ("label", label.map { .string($0) } ?? .null)] + fields)
     }
 }

@@ -13,15 +13,14 @@ extension BenchRun {
 
     /// - Throws: `ExitCode` 1 when anything failed, after all was printed.
     func report(options: [(String, JSON)]) throws {
-        if let path = reporting.json {
-            try BenchReporting.write(json(options), to: path)
-        }
         if reporting.json != "-" { printTable(table) }
         for (error, count) in final.errors.sorted(by: { $0.key < $1.key }) {
             complain("error: \(error) (count: \(count))")
         }
+        let hasErrors = final.failedRecords > 0 || !final.errors.isEmpty
+        try reporting.save(json(options), hasFailed: hasErrors || isInterrupted)
         if isInterrupted { throw ExitCode(130) }
-        if final.failedRecords > 0 || !final.errors.isEmpty { throw ExitCode.failure }
+        if hasErrors { throw ExitCode.failure }
     }
 
     private var table: [[String]] {
@@ -83,6 +82,15 @@ extension BenchRun {
                 "own",
                 .object([("cpuSeconds", .number(ownCPU)), ("cpuSecondsPerGB", .number(perGigabyte(ownCPU)))])
             ))
+        let series: Described = [
+            ("seconds", timeline.secondsJSON), ("records", timeline.countsJSON(\.records)),
+            ("bytes", timeline.countsJSON(\.bytes)), ("failed", timeline.countsJSON(\.failed)),
+            ("latencyMs", timeline.latencyJSON(kind: 0)),
+        ]
+        result += [
+            ("startedAtMs", .int(startedAtMs)), ("interrupted", .bool(isInterrupted)),
+            ("latencyDistribution", final.latencyDistributionJSON), ("series", .object(series)),
+        ]
         return .object(result)
     }
 }

@@ -13,6 +13,7 @@ final class BenchRun {
     /// nil where it is not known: records made by others.
     let recordBytes: Int?
     private(set) var seconds = 0.0
+    private(set) var startedAtMs: Int64 = 0
     /// As counted when measuring ended; `final` has what came home after that as well.
     private(set) var measured = BenchTally()
     private(set) var final = BenchTally()
@@ -42,6 +43,7 @@ final class BenchRun {
         nt_keep_freed_memory()
     }
 
+    var timeline: BenchTimeline { loop.timeline }
     private var driver: SocketDriver<BenchClient> { loop.driver }
     private var clients: [BenchClient] { driver.machines }
 
@@ -91,12 +93,15 @@ final class BenchRun {
 
     private func measure() throws {
         let from = now()
-        for client in clients { client.measure(from: from) }
+        startedAtMs = wallClock().milliseconds
+        loop.measure(from: from)
         brokerBefore = try ProcessSample.sum(of: reporting.brokerPid)
         ownBefore = ProcessSample(pid: getpid())
         let isBounded = timing.duration != nil || timing.records == nil
         let milliseconds = timing.duration?.milliseconds ?? (kind == "consume" ? Int64.max : 10_000)
-        try run(until: isBounded ? from.adding(milliseconds: milliseconds) : .distantFuture, "measuring")
+        let limit = isBounded && milliseconds < .max ? from.adding(milliseconds: milliseconds) : .distantFuture
+        timeline.begin(at: from, until: limit)
+        try run(until: limit, "measuring")
         let end = now()
         seconds = Double(end - from) / 1e9
         brokerAfter = try ProcessSample.sum(of: reporting.brokerPid)
@@ -127,6 +132,7 @@ final class BenchRun {
         let limit = now().adding(milliseconds: isInterrupted ? 0 : 10_000)
         loop.drain(until: limit)
         final = loop.total()
+        timeline.finish(seconds: seconds, records: measured.records, bytes: measured.bytes, failed: final.failedRecords)
         for client in clients { if case .producer(let load) = client { produced.add(load.tally) } }
         if showsProgress { writeAll(2, Array("\r\u{1B}[K".utf8)) }
     }

@@ -30,4 +30,17 @@ extension BenchTally {
         }
         return .object(pairs)
     }
+
+    /// Eleven percentiles for each further nine (from 0, 90, 99 and so on), as far as the count resolves them.
+    var latencyDistributionJSON: JSON {
+        let remainders: [Double] = [100, 90, 80, 70, 60, 50, 40, 30, 25, 20, 15]
+        let scales: [Double] = [1, 10, 100, 1_000, 10_000, 100_000]
+        let percentiles = scales.flatMap { scale in
+            remainders.filter { $0 * Double(latencyCount) >= 100 * scale }.map { (100 * scale - $0) / scale }
+        }
+        return .object([
+            ("percentile", .array(percentiles.map { .number($0) })),
+            ("ms", .array(percentiles.map { .number(latencyMs($0)) })),
+        ])
+    }
 }

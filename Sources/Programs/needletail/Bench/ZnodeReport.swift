@@ -10,13 +10,13 @@ extension ZnodeRun {
 
     /// - Throws: `ExitCode` 1 when anything failed, after all was printed.
     func report(options: Described) throws {
-        if let path = command.reporting.json { try BenchReporting.write(json(options), to: path) }
         if command.reporting.json != "-" { printTable(table) }
         for tally in final {
             for (error, count) in tally.errors.sorted(by: { $0.key < $1.key }) {
                 complain("error: \(tally.latencyKind): \(error) (count: \(count))")
             }
         }
+        try command.reporting.save(json(options), hasFailed: failures > 0 || isInterrupted)
         if isInterrupted { throw ExitCode(130) }
         if failures > 0 { throw ExitCode.failure }
     }
@@ -77,6 +77,17 @@ extension ZnodeRun {
                     ("cpuSecondsPerMillionOperations", .number(perMillion(ownCPU))),
                 ])
             ))
+        let used = final.indices.filter { final[$0].latencyCount > 0 }
+        let series: Described = [
+            ("seconds", timeline.secondsJSON), ("operations", timeline.countsJSON(\.records)),
+            ("failed", timeline.countsJSON(\.failed)),
+            ("latencyMs", .object(used.map { (final[$0].latencyKind, timeline.latencyJSON(kind: $0)) })),
+        ]
+        let distributions: Described = used.map { (final[$0].latencyKind, final[$0].latencyDistributionJSON) }
+        result += [
+            ("startedAtMs", .int(startedAtMs)), ("interrupted", .bool(isInterrupted)),
+            ("latencyDistribution", .object(distributions)), ("series", .object(series)),
+        ]
         return .object(result)
     }
 }

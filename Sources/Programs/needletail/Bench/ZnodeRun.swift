@@ -13,6 +13,7 @@ final class ZnodeRun {
     private var lastShown: (at: Instant, operations: Int)?
     private let showsProgress: Bool
     private(set) var seconds = 0.0
+    private(set) var startedAtMs: Int64 = 0
     /// As counted when measuring ended; `final` has what came home after that as well. By `ZnodeOperation`.
     private(set) var measured: [BenchTally] = []
     private(set) var final: [BenchTally] = []
@@ -31,6 +32,7 @@ final class ZnodeRun {
         nt_keep_freed_memory()
     }
 
+    var timeline: BenchTimeline { loop.timeline }
     private var driver: SocketDriver<ZnodeLoad> { loop.driver }
     private var loads: [ZnodeLoad] { driver.machines }
 
@@ -76,12 +78,15 @@ final class ZnodeRun {
 
     private func measure() throws {
         let from = now()
-        for load in loads { load.measure() }
+        startedAtMs = wallClock().milliseconds
+        for load in loads { load.measure(intervals: timeline.latencies) }
         let brokerBefore = try ProcessSample.sum(of: command.reporting.brokerPid)
         let ownBefore = ProcessSample(pid: getpid())
         let isBounded = command.duration != nil || command.operations == nil
         let milliseconds = command.duration?.milliseconds ?? 10_000
-        run(until: isBounded ? from.adding(milliseconds: milliseconds) : .distantFuture, "measuring")
+        let limit = isBounded ? from.adding(milliseconds: milliseconds) : .distantFuture
+        timeline.begin(at: from, until: limit)
+        run(until: limit, "measuring")
         seconds = Double(now() - from) / 1e9
         if let brokerBefore, let after = try ProcessSample.sum(of: command.reporting.brokerPid) {
             broker = (brokerBefore, after)
@@ -107,6 +112,9 @@ final class ZnodeRun {
         let limit = now().adding(milliseconds: 10_000)
         loop.drain(until: limit)
         final = total()
+        timeline.finish(
+            seconds: seconds, records: measured.reduce(0) { $0 + $1.records }, bytes: 0,
+            failed: final.reduce(0) { $0 + $1.failedRecords })
     }
 
     private func cleanUp() {

@@ -20,6 +20,7 @@ struct BenchCompare: ParsableCommand {
             Examples:
               needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
               needletail bench compare load.conf --a k1:9092 --b k2:9092 -- --duration 30s
+              needletail bench compare load.conf --a k1:9092 --b k2:9092 --report report.html
               needletail bench compare --a zk1:2181 --b zk2:2181 -- znode set --clients 16
             """)
 
@@ -34,8 +35,15 @@ struct BenchCompare: ParsableCommand {
     @Flag(inversion: .prefixedNo, help: "Flush this machine's dirty pages before each run.") var sync: Bool =
         true
     @OptionGroup(title: "Report") var output: BenchOutput
+    @OptionGroup(title: "Report") var page: PageOption
+
+    /// Apart from `BenchOutput`, because `bench disk` has no page.
+    struct PageOption: ParsableArguments {
+        @Option(help: ReportFile.help) var report: ReportFile?
+    }
 
     func validate() throws {
+        try page.report?.validate(distinctFrom: [output.json, scenario])
         if !(1...10_000).contains(rounds) { throw ValidationError("--rounds must be from 1 to 10000.") }
         if !(0...10_000).contains(warmupRounds) {
             throw ValidationError("--warmup-rounds must be from 0 to 10000.")
@@ -63,9 +71,14 @@ struct BenchCompare: ParsableCommand {
                 ("scenario", scenario.map { .string($0) } ?? .null), ("rounds", .int(Int64(rounds))),
                 ("warmupRounds", .int(Int64(warmupRounds))), ("sync", .bool(sync)),
             ]
-            try output.report(
-                kind: "compare", fields: [("options", .object(options))] + report.fields,
-                printText: report.printText)
+            let fields: Described = [("options", .object(options))] + report.fields
+            let saved = Result {
+                try output.report(kind: "compare", fields: fields, printText: report.printText)
+            }
+            try page.report?.write(
+                result: output.result(kind: "compare", fields: fields),
+                hasFailed: report.measuredRounds < rounds || report.failures != nil)
+            try saved.get()
         }
         if (1..<rounds).contains(report.measuredRounds) {
             complain("Stopped after \(report.measuredRounds) of \(rounds) rounds.")

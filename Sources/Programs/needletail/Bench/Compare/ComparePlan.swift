@@ -9,7 +9,7 @@ struct ComparePlan {
         ("-z", "--a and --b"),
         ("--broker-pid", "--a-pid and --b-pid"), ("--json", "--json"),
         ("--command-config", "--command-config"), ("--bootstrap-server", "--a and --b"),
-        ("--profile", "--profile"),
+        ("--profile", "--profile"), ("--report", "--report"),
     ]
 
     private let scenario: BenchScenario

@@ -1,6 +1,5 @@
 import Authentication
 import ClientRuntime
-import Vocabulary
 
 /// The result of one side in one round.
 struct CompareRun {
@@ -28,17 +27,5 @@ struct CompareRun {
     /// Records or znode operations.
     var failedCount: Int { Int(number(at: ["failedRecords"]) ?? number(at: ["failed"]) ?? 0) }
 
-    var json: JSON { Self.convert(result) }
-
-    private static func convert(_ value: JSONValue) -> JSON {
-        switch value {
-        case .null: .null
-        case .boolean(let flag): .bool(flag)
-        case .number(let number): Int64(exactly: number).map { JSON.int($0) } ?? .number(number)
-        case .string(let text): .string(text)
-        case .array(let elements): .array(elements.map(convert))
-        case .object(let members):
-            .object(members.sorted { $0.key < $1.key }.map { ($0.key.text, convert($0.value)) })
-        }
-    }
+    var json: JSON { JSON(result) }
 }
