@@ -110,6 +110,7 @@ package final class QuorumLoop {
             }
         case .request(let request): member.handle(request)
         case .kafka(let request): handlers.execute(request)
+        case .znodes(let receive): receive(member.state.coordination)
         }
         settle()
     }

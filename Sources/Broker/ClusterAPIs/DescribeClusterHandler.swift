@@ -5,13 +5,21 @@ package import Requests
 package import Vocabulary
 
 /// DescribeCluster (60). Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers).
-package final class DescribeClusterHandler: AnyBrokerHandler {
+package final class DescribeClusterHandler: APIHandler {
     private let loop: LoopEnvironment
 
     package init(loop: LoopEnvironment) { self.loop = loop }
 
     @_optimize(none)
-    package static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] { [] }
+    package static func accesses(of request: DescribeClusterRequest, version: Int16) -> [Access] {
+        request.includeStatistics ? [Access(.describe, .cluster)] : []
+    }
+
+    @_optimize(none)
+    package static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<DescribeClusterRequest> {
+        guard request.includeStatistics else { return Route(to: .here) }
+        return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
+    }
 
     @_optimize(none)
     package static func errorResponse(to request: DescribeClusterRequest, _ error: ErrorCode, version: Int16)
@@ -38,6 +46,7 @@ package final class DescribeClusterHandler: AnyBrokerHandler {
         } else {
             describeBrokers(request, reply.context, in: &response)
         }
+        if request.includeStatistics { response.statistics = .init(for: request, of: loop) }
         if request.includeClusterAuthorizedOperations {
             response.clusterAuthorizedOperations = loop.permissions(for: reply.context).clusterOperations
         }

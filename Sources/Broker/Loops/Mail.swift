@@ -1,4 +1,5 @@
 import CommitLog
+package import Coordination
 package import Metadata
 package import Partitions
 package import Ports
@@ -80,6 +81,8 @@ package enum QuorumMessage: LoopMessage {
     case request(QuorumRequest)
     /// A Kafka client's request about the quorum itself.
     case kafka(RoutedRequest)
+    /// Passes the znodes to the HTTP API. Copying them takes constant time, and it reads them on its own thread.
+    case znodes(@Sendable (Coordination) -> Void)
 }
 
 /// A message with the loop that it is for. Travels through that loop's mailbox.

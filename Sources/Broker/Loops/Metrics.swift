@@ -171,6 +171,8 @@ package final class Metrics: Sendable {
 
     package let topicTraffic = TopicTraffic()
     package let clientTraffic = ClientTraffic()
+    package let topicClients = TopicClients()
+    package let history = TrafficHistory()
 
     /// More series would overwhelm a scraper.
     package static let groupLagsMax = 10_000

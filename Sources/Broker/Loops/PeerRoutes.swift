@@ -46,7 +46,7 @@ package final class PeerRoutes {
         }
     }
 
-    package func forwards(for origin: RequestOrigin) -> Bool { origin.kind == .client && forwards(origin.listener) }
+    package func forwards(for origin: RequestOrigin) -> Bool { origin.kind == .client && (origin.isHTTP || forwards(origin.listener)) }
 
     package enum Hop {
         /// The request stays here: this broker is the target, or the target is fenced.

@@ -69,6 +69,8 @@ package final class RequestOrigin: Sendable {
     /// By SASL or a client certificate.
     package var isAuthenticated: Bool { proof.isAuthenticated }
     package var isDelegationToken: Bool { proof.session?.tokenID != nil }
+    /// Such a client reaches only this broker, so its requests are always forwarded.
+    package var isHTTP: Bool { if case .http = proof { true } else { false } }
 
     package init(
         kind: Kind, principal: Principal, listener: String, address: String, connection: ConnectionID?,

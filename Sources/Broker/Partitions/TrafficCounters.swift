@@ -6,6 +6,10 @@ package final class TrafficCounters: Sendable {
         package var produced: UInt64 = 0
         package var fetched: UInt64 = 0
         package var replicated: UInt64 = 0
+
+        package init(produced: UInt64 = 0, fetched: UInt64 = 0, replicated: UInt64 = 0) {
+            (self.produced, self.fetched, self.replicated) = (produced, fetched, replicated)
+        }
     }
 
     private let produced = Atomic<UInt64>(0)

@@ -10,8 +10,11 @@ package final class ClusterView {
     package let config: BrokerConfig
     package let clusterID: String
     package let listener: String
+    /// An HTTP client never connects to the brokers, so a broker with any address counts as reachable.
+    private let acceptsAnyListener: Bool
 
-    package init(topology: Topology, config: BrokerConfig, clusterID: String, listener: String) {
+    package init(topology: Topology, config: BrokerConfig, clusterID: String, listener: String, acceptsAnyListener: Bool = false) {
+        self.acceptsAnyListener = acceptsAnyListener
         self.topology = topology
         self.config = config
         self.clusterID = clusterID
@@ -74,7 +77,7 @@ package final class ClusterView {
 
     private func address(of broker: BrokerRegistration) -> (host: String, port: Int32)? {
         if broker.id == config.nodeID, let own = config.endpoint(of: listener) { return (own.host, own.port) }
-        guard let endpoint = broker.endpoint(listener) else { return nil }
+        guard let endpoint = broker.endpoint(listener) ?? (acceptsAnyListener ? broker.endpoints.first : nil) else { return nil }
         return (endpoint.host, Int32(endpoint.port))
     }
 }

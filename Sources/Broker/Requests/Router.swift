@@ -52,7 +52,8 @@ package struct Router {
 
     /// The client could not choose its broker, and has not said which one it wanted.
     package var isBrokerAmbiguous: Bool {
-        forwards && context.origin.intendedBroker == nil && loop.routes.isShared(context.origin.listener)
+        forwards && context.origin.intendedBroker == nil
+            && (context.origin.isHTTP || loop.routes.isShared(context.origin.listener))
     }
 
     package func broker(_ id: BrokerID) -> Destination {

@@ -71,7 +71,7 @@ final class ListenerWatcher: Sendable {
     }
 
     /// Looks up what the operator has set under exactly one name: no default, and no value of all listeners.
-    private static func properties(of config: BrokerConfig, in image: ClusterImage) -> (String) -> String? {
+    static func properties(of config: BrokerConfig, in image: ClusterImage) -> (String) -> String? {
         let configs = EffectiveConfigs(
             image: image, broker: config.nodeID, staticProperties: config.properties)
         return { name in

@@ -33,8 +33,11 @@ package final class Node: Sendable {
     /// Starts everything but what Kafka's clients are served by, which waits for the quorum: `waitUntilReady`.
     /// - Parameter mayMove: takes any port for HTTP and for ZooKeeper's clients when the configured one is in
     ///   use.
+    /// - Parameter console: makes the handler of the console and its API, which are in a higher layer.
     /// - Throws: what is wrong, and what to do about it.
-    package init(_ settings: BrokerSettings, logger: Logger, mayMove: Bool = false) throws(SettingsProblems) {
+    package init(
+        _ settings: BrokerSettings, logger: Logger, mayMove: Bool = false, console: ((ConsoleHost) -> HTTPServer.Respond)? = nil
+    ) throws(SettingsProblems) {
         let started = SystemClock.instant()
         let settings = try settings.resolvingMetadataDirectory()
         let budget = DescriptorBudget(connectionsMax: settings.connectionsMax, disks: settings.logDirs.count)
@@ -79,10 +82,10 @@ package final class Node: Sendable {
         httpListener = open.http
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
-        // The admin clients of a controller-only node are those of its controller listeners.
-        let clientListeners = config.isControllerOnly ? settings.controllerListeners : settings.listeners
-        let access = HTTPAccess(broker, clientListeners: clientListeners.map(\.name), logger: logger)
-        http = open.ofHTTP.map { HTTPServer($0, tls: https, respond: Console.routes(broker, reactor, limits, state, access: access)) }
+        http = open.ofHTTP.map {
+            let routes = HTTPRoutes.make(broker, reactor, limits, state, settings: settings, logger: logger, console: console)
+            return HTTPServer($0, tls: https, respond: routes)
+        }
         self.settings = settings
         self.broker = broker
         listeners = open.clients

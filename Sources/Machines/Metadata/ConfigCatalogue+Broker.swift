@@ -16,7 +16,16 @@ extension ConfigCatalogue {
             does: "Rack or zone of this broker. The replicas of a partition are spread across racks.")
         add(
             "http.listener", .string, "127.0.0.1:8080",
-            does: "host:port of the HTTP server for /metrics, /health and /ready. Empty disables it. Needletail only.")
+            does: "host:port of the HTTP server for the console, the API, /metrics, /health and /ready. Empty disables it. Needletail only.")
+        add(
+            "http.console.enable", .boolean, "true",
+            does: "Serve the console and /api/v1 on http.listener. Needletail only.")
+        add(
+            "http.allowed.hosts", .list, "",
+            does: "More names, as host or host:port, under which clients reach the console and the API. Needletail only.")
+        add(
+            "http.api.allow.anonymous", .boolean, "false", .any, .medium,
+            does: "Serve the API without credentials, as User:ANONYMOUS, on any address. No effect while every client listener requires authentication. Needletail only.")
         add(
             "num.partitions", .int, "1", .atLeast(1),
             does: "Partition count of a new topic when the request gives none.")

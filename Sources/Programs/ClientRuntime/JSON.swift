@@ -1,7 +1,7 @@
 import Vocabulary
 
 /// Just enough JSON to write: the programs that read us parse it.
-package indirect enum JSON: CustomStringConvertible {
+package indirect enum JSON: CustomStringConvertible, Sendable {
     case null
     case bool(Bool)
     case int(Int64)

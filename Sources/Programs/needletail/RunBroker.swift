@@ -7,6 +7,7 @@ import Platform
 import Server
 import Synchronization
 import Vocabulary
+import WebConsole
 
 /// Runs a broker until it is told to stop.
 func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Bool = false) -> Never {
@@ -23,7 +24,7 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
     let starter = HostThread("starter") {
         do throws(SettingsProblems) {
-            let node = try Node(try readSettings(properties, logger), logger: logger, mayMove: mayMove)
+            let node = try Node(try readSettings(properties, logger), logger: logger, mayMove: mayMove, console: WebConsole.routes)
             threshold.attach(to: node.broker.rootLogger)
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }

@@ -12,6 +12,9 @@ package struct DescribeClusterRequest: RequestMessage {
     package var includeClusterAuthorizedOperations: Bool = false
     package var endpointType: Int8 = 1  // 1+
     package var includeFencedBrokers: Bool = false  // 2+
+    package var includeStatistics: Bool = false
+    package var trafficSeconds: Int32 = 0
+    package var clientsOfTopic: String = ""
 
     package init() {}
 
@@ -24,7 +27,20 @@ package struct DescribeClusterRequest: RequestMessage {
         if version >= 2 {
             self.includeFencedBrokers = try readBool(frame, &at, "DescribeClusterRequest.includeFencedBrokers")
         }
-        try skipTags(frame, &at, "DescribeClusterRequest")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterRequest")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterRequest") {
+            switch tag.number {
+            case 9000:
+                self.includeStatistics = try readBool(frame, &at, "DescribeClusterRequest.includeStatistics")
+            case 9001:
+                self.trafficSeconds = try readInt32(frame, &at, "DescribeClusterRequest.trafficSeconds")
+            case 9002:
+                self.clientsOfTopic = try readString(frame, &at, flexible: true, "DescribeClusterRequest.clientsOfTopic")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "DescribeClusterRequest")
+        }
     }
 
     @_optimize(none)
@@ -38,6 +54,15 @@ package struct DescribeClusterRequest: RequestMessage {
         if version >= 2 {
             size += 1
         }
+        if self.includeStatistics {
+            size += taggedFieldSize(9000, byteCount: 1)
+        }
+        if self.trafficSeconds != 0 {
+            size += taggedFieldSize(9001, byteCount: 4)
+        }
+        if !self.clientsOfTopic.isEmpty {
+            size += taggedFieldSize(9002, byteCount: stringSize(self.clientsOfTopic, flexible: true))
+        }
         return size
     }
 
@@ -50,7 +75,23 @@ package struct DescribeClusterRequest: RequestMessage {
         if version >= 2 {
             writeBool(self.includeFencedBrokers, out, &at)
         }
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if self.includeStatistics { tags += 1 }
+        if self.trafficSeconds != 0 { tags += 1 }
+        if !self.clientsOfTopic.isEmpty { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if self.includeStatistics {
+            writeTag(9000, byteCount: 1, out, &at)
+            writeBool(self.includeStatistics, out, &at)
+        }
+        if self.trafficSeconds != 0 {
+            writeTag(9001, byteCount: 4, out, &at)
+            writeInt32(self.trafficSeconds, out, &at)
+        }
+        if !self.clientsOfTopic.isEmpty {
+            writeTag(9002, byteCount: stringSize(self.clientsOfTopic, flexible: true), out, &at)
+            writeString(self.clientsOfTopic, out, &at, flexible: true)
+        }
     }
 }
 
@@ -67,6 +108,7 @@ package struct DescribeClusterResponse: ResponseMessage {
     package var controllerId: Int32 = -1
     package var brokers: [DescribeClusterBroker] = []
     package var clusterAuthorizedOperations: Int32 = -2147483648
+    package var statistics: Statistics = Statistics()
 
     package init() {}
 
@@ -82,7 +124,16 @@ package struct DescribeClusterResponse: ResponseMessage {
         self.controllerId = try readInt32(frame, &at, "DescribeClusterResponse.controllerId")
         self.brokers = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 11, "DescribeClusterResponse.brokers")
         self.clusterAuthorizedOperations = try readInt32(frame, &at, "DescribeClusterResponse.clusterAuthorizedOperations")
-        try skipTags(frame, &at, "DescribeClusterResponse")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeClusterResponse")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeClusterResponse") {
+            switch tag.number {
+            case 9000:
+                self.statistics = try Statistics(frame, &at, version: version)
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "DescribeClusterResponse")
+        }
     }
 
     @_optimize(none)
@@ -95,6 +146,9 @@ package struct DescribeClusterResponse: ResponseMessage {
         }
         size += stringSize(self.clusterId, flexible: true)
         size += arraySize(self.brokers, version: version, flexible: true)
+        if self.statistics != Statistics() {
+            size += taggedFieldSize(9000, byteCount: self.statistics.size(version: version))
+        }
         return size
     }
 
@@ -110,12 +164,57 @@ package struct DescribeClusterResponse: ResponseMessage {
         writeInt32(self.controllerId, out, &at)
         writeArray(self.brokers, out, &at, version: version, flexible: true)
         writeInt32(self.clusterAuthorizedOperations, out, &at)
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if self.statistics != Statistics() { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if self.statistics != Statistics() {
+            writeTag(9000, byteCount: self.statistics.size(version: version), out, &at)
+            self.statistics.write(out, &at, version: version)
+        }
     }
 
     @_optimize(none)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         if self.errorCode != 0 { visit(self.errorCode) }
+    }
+
+    package struct ClientRates: Message, Equatable {
+        package var clientId: String = ""
+        package var principal: String = ""
+        package var host: String = ""
+        package var producedBytesPerSecond: Double = 0
+        package var fetchedBytesPerSecond: Double = 0
+
+        package init() {}
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.clientId = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.clientId")
+            self.principal = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.principal")
+            self.host = try readString(frame, &at, flexible: true, "DescribeClusterResponse.statistics.clients.host")
+            self.producedBytesPerSecond = try readFloat64(frame, &at, "DescribeClusterResponse.statistics.clients.producedBytesPerSecond")
+            self.fetchedBytesPerSecond = try readFloat64(frame, &at, "DescribeClusterResponse.statistics.clients.fetchedBytesPerSecond")
+            try skipTags(frame, &at, "DescribeClusterResponse.statistics.clients")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 17
+            size += stringSize(self.clientId, flexible: true)
+            size += stringSize(self.principal, flexible: true)
+            size += stringSize(self.host, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeString(self.clientId, out, &at, flexible: true)
+            writeString(self.principal, out, &at, flexible: true)
+            writeString(self.host, out, &at, flexible: true)
+            writeFloat64(self.producedBytesPerSecond, out, &at)
+            writeFloat64(self.fetchedBytesPerSecond, out, &at)
+            writeUVarint(0, out, &at)
+        }
     }
 
     package struct DescribeClusterBroker: Message {
@@ -160,6 +259,89 @@ package struct DescribeClusterResponse: ResponseMessage {
             if version >= 2 {
                 writeBool(self.isFenced, out, &at)
             }
+            writeUVarint(0, out, &at)
+        }
+    }
+
+    package struct Statistics: Message, Equatable {
+        package var timeMs: Int64 = 0
+        package var logBytes: Int64 = 0
+        package var connections: Int64 = 0
+        package var lowDirectories: [String] = []
+        package var fullDirectories: [String] = []
+        package var traffic: [TrafficSample] = []
+        package var clients: [ClientRates] = []
+
+        package init() {}
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.timeMs = try readInt64(frame, &at, "DescribeClusterResponse.statistics.timeMs")
+            self.logBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.logBytes")
+            self.connections = try readInt64(frame, &at, "DescribeClusterResponse.statistics.connections")
+            self.lowDirectories = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.statistics.lowDirectories")
+            self.fullDirectories = try readStrings(frame, &at, flexible: true, "DescribeClusterResponse.statistics.fullDirectories")
+            self.traffic = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 34, "DescribeClusterResponse.statistics.traffic")
+            self.clients = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 20, "DescribeClusterResponse.statistics.clients")
+            try skipTags(frame, &at, "DescribeClusterResponse.statistics")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 25
+            size += stringsSize(self.lowDirectories, flexible: true)
+            size += stringsSize(self.fullDirectories, flexible: true)
+            size += arraySize(self.traffic, version: version, flexible: true)
+            size += arraySize(self.clients, version: version, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeInt64(self.timeMs, out, &at)
+            writeInt64(self.logBytes, out, &at)
+            writeInt64(self.connections, out, &at)
+            writeStrings(self.lowDirectories, out, &at, flexible: true)
+            writeStrings(self.fullDirectories, out, &at, flexible: true)
+            writeArray(self.traffic, out, &at, version: version, flexible: true)
+            writeArray(self.clients, out, &at, version: version, flexible: true)
+            writeUVarint(0, out, &at)
+        }
+    }
+
+    package struct TrafficSample: Message, Equatable {
+        package var second: Int64 = 0
+        package var producedBytes: Int64 = 0
+        package var producedRecords: Int64 = 0
+        package var fetchedBytes: Int64 = 0
+        package var latencyCounts: [Int32] = []
+
+        package init() {}
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.second = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.second")
+            self.producedBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.producedBytes")
+            self.producedRecords = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.producedRecords")
+            self.fetchedBytes = try readInt64(frame, &at, "DescribeClusterResponse.statistics.traffic.fetchedBytes")
+            self.latencyCounts = try readIntegers(frame, &at, flexible: true, "DescribeClusterResponse.statistics.traffic.latencyCounts")
+            try skipTags(frame, &at, "DescribeClusterResponse.statistics.traffic")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 33
+            size += integersSize(self.latencyCounts, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeInt64(self.second, out, &at)
+            writeInt64(self.producedBytes, out, &at)
+            writeInt64(self.producedRecords, out, &at)
+            writeInt64(self.fetchedBytes, out, &at)
+            writeIntegers(self.latencyCounts, out, &at, flexible: true)
             writeUVarint(0, out, &at)
         }
     }

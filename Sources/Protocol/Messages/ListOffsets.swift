@@ -70,6 +70,7 @@ package struct ListOffsetsRequest: RequestMessage {
         package var partitionIndex: Int32 = 0
         package var currentLeaderEpoch: Int32 = -1  // 4+
         package var timestamp: Int64 = 0
+        package var timeOfOffset: Int64 = -1  // 6+
 
         package init() {}
 
@@ -82,7 +83,16 @@ package struct ListOffsetsRequest: RequestMessage {
             }
             self.timestamp = try readInt64(frame, &at, "ListOffsetsRequest.topics.partitions.timestamp")
             if flexible {
-                try skipTags(frame, &at, "ListOffsetsRequest.topics.partitions")
+                var tagsLeft: UInt32 = try readUVarint(frame, &at, "ListOffsetsRequest.topics.partitions")
+                while let tag = try nextTag(frame, &at, &tagsLeft, "ListOffsetsRequest.topics.partitions") {
+                    switch tag.number {
+                    case 9000:
+                        self.timeOfOffset = try readInt64(frame, &at, "ListOffsetsRequest.topics.partitions.timeOfOffset")
+                    default:
+                        at = tag.end
+                    }
+                    try checkEnd(of: tag, at, "ListOffsetsRequest.topics.partitions")
+                }
             }
         }
 
@@ -95,6 +105,9 @@ package struct ListOffsetsRequest: RequestMessage {
             }
             if flexible {
                 size += 1
+                if self.timeOfOffset != -1 {
+                    size += taggedFieldSize(9000, byteCount: 8)
+                }
             }
             return size
         }
@@ -108,7 +121,13 @@ package struct ListOffsetsRequest: RequestMessage {
             }
             writeInt64(self.timestamp, out, &at)
             if flexible {
-                writeUVarint(0, out, &at)
+                var tags: UInt32 = 0
+                if self.timeOfOffset != -1 { tags += 1 }
+                writeUVarint(tags, out, &at)
+                if self.timeOfOffset != -1 {
+                    writeTag(9000, byteCount: 8, out, &at)
+                    writeInt64(self.timeOfOffset, out, &at)
+                }
             }
         }
     }

@@ -115,6 +115,11 @@ package final class LogReader: Sendable {
         TimeLookUp(reader: self, disk: disk, target: timestamp.milliseconds, bound: bound)
     }
 
+    /// Looks for the first data record from `offset` on that has a timestamp.
+    package func recordLookUp(from offset: Offset, bound: Offset) -> TimeLookUp {
+        TimeLookUp(reader: self, disk: disk, target: 0, bound: bound, first: offset)
+    }
+
     /// Looks for the first record with the largest timestamp of all (KIP-734); nil is found when no record has one, and when that
     /// one is not below `bound`.
     /// - Parameter logEnd: batches from this offset on are treated as not yet appended.

@@ -41,6 +41,8 @@ package struct TimeLookUp: Sendable {
     private let bound: Offset
     /// Batches from here on do not count for the largest timestamp.
     private let logEnd: Offset
+    /// If set, only data records from this offset on count.
+    private let first: Offset?
     /// Nil: the largest timestamp of all, which is made out first.
     private var target: Int64?
     private var newest: (timestamp: Int64, segment: Offset) = (-1, 0)
@@ -50,7 +52,8 @@ package struct TimeLookUp: Sendable {
     /// How often the log had been cut when the look-up began.
     private let cuts: Int
 
-    init(reader: LogReader, disk: any Disk, target: Int64?, bound: Offset, logEnd: Offset? = nil) {
+    init(reader: LogReader, disk: any Disk, target: Int64?, bound: Offset, logEnd: Offset? = nil, first: Offset? = nil) {
+        self.first = first
         self.reader = reader
         self.disk = disk
         self.target = target
@@ -58,8 +61,10 @@ package struct TimeLookUp: Sendable {
         self.logEnd = logEnd ?? Offset(Int64.max)
         let start: Offset
         (start, cuts) = reader.beginning
-        stage = .segment(behind: start)
+        stage = .segment(behind: max(start, first ?? start))
     }
+
+    private var startOffset: Offset { max(reader.startOffset, first ?? 0) }
 
     /// Goes on; a step reads about a MiB, or one batch.
     /// - Throws: `stale` when the log was cut or the segment deleted meanwhile: a new look-up is to be made.
@@ -242,7 +247,7 @@ package struct TimeLookUp: Sendable {
     // MARK: - Within a segment
 
     private mutating func beginSearching(_ segment: SegmentView, _ target: Int64) throws(LogError) -> Step {
-        let start = reader.startOffset
+        let start = startOffset
         let found = try reading(segment) { () throws(DiskError) in
             // Everything before the entry's batch is older than the entry, and so than what is sought.
             let floor = try segment.times.last(disk) { $0.timestamp <= target }
@@ -294,7 +299,7 @@ package struct TimeLookUp: Sendable {
             case .damaged(let detail): return .damage(detail)
             case .batch(let header):
                 guard header.baseOffset < bound.value else { return .bound }
-                if header.maxTimestamp >= target, header.recordCount > 0 {
+                if header.maxTimestamp >= target, header.recordCount > 0, first == nil || !header.isControl {
                     // A large batch has a step of its own.
                     if position > start, scanner.bytesRead + header.sizeInBytes > Self.stepBytes {
                         return .stepEnd
@@ -319,7 +324,7 @@ package struct TimeLookUp: Sendable {
     private func record(
         atOrAfter target: Int64, in batch: UnsafeRawBufferPointer, _ header: BatchHeader
     ) throws(RecordError) -> TimestampedOffset? {
-        let start = reader.startOffset.value
+        let start = startOffset.value
         let found: (offset: Int64, timestamp: Int64)?
         do throws(RecordError) {
             // Not only the first of that time: it may lie below the log's start, which can be inside a batch.

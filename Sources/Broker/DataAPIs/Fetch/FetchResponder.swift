@@ -75,6 +75,7 @@ final class FetchResponder {
         if wait.set.follower != nil { return loop.traffic(of: partition).addReplicated(bytes) }
         loop.traffic(of: partition).addFetched(bytes)
         loop.traffic(of: wait.context, on: wait.connection).addFetched(bytes)
+        loop.traffic(of: wait.context, on: wait.connection, in: partition)?.addFetched(bytes)
     }
 
     /// For an error of the session, which only requests from version 7 have.

@@ -157,6 +157,10 @@ package final class ListOffsetsHandler: APIHandler {
         case -1:
             result.offset = (isDebugging ? bounds.reader.endOffset : end).value
             if version >= 4 { result.leaderEpoch = bounds.leaderEpoch.value }
+            // Needletail's extension for lag in seconds: the result also has the timestamp of that record.
+            if wanted.timeOfOffset >= 0, wanted.timeOfOffset < end.value {
+                return bounds.reader.recordLookUp(from: Offset(wanted.timeOfOffset), bound: end)
+            }
         // The earliest offset, and the earliest local one.
         case -2, -4:
             result.offset = bounds.startOffset.value

@@ -27,7 +27,10 @@ final class TimestampLookUps: Work, @unchecked Sendable {
         var result = response.topics[topic].partitions[partition]
         do throws(LogError) {
             guard case .found(let found) = try items[items.count - 1].lookUp.step() else { return true }
-            if let found {
+            if let found, result.offset >= 0 {
+                // The result already has the end offset.
+                result.timestamp = found.timestamp.milliseconds
+            } else if let found {
                 (result.offset, result.timestamp) = (found.offset.value, found.timestamp.milliseconds)
                 if version >= 4 { result.leaderEpoch = found.leaderEpoch.value }
             }

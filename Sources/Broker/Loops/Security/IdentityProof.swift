@@ -5,6 +5,8 @@ package enum IdentityProof: Sendable {
     case none
     case certificate
     case sasl(SASLSession)
+    /// The HTTP API sends the requests, and checks the client's credentials before each.
+    case http
     /// Another broker forwards the requests, and has authenticated the client if its listener requires that.
     /// - Parameter by: that broker, whose own session is the second value.
     case forwarded(by: Principal, SASLSession?)
@@ -12,7 +14,7 @@ package enum IdentityProof: Sendable {
     package var isAuthenticated: Bool {
         switch self {
         case .certificate, .sasl: true
-        case .none, .forwarded: false
+        case .none, .http, .forwarded: false
         }
     }
 
@@ -20,7 +22,7 @@ package enum IdentityProof: Sendable {
         switch self {
         case .sasl(let session): session
         case .forwarded(_, let session): session
-        case .none, .certificate: nil
+        case .none, .certificate, .http: nil
         }
     }
 }

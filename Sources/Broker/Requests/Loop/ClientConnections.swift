@@ -35,7 +35,7 @@ package final class ClientConnections {
         return connection
     }
 
-    /// Takes over a connection that another loop has released.
+    /// Takes over a connection that another loop has released, or a new one of the HTTP API.
     package func adopt(_ origin: RequestOrigin, address: String) -> BrokerConnection {
         let connection = add(listener: origin.listener, address: address)
         connection.client.origin = RequestOrigin(
@@ -44,8 +44,14 @@ package final class ClientConnections {
             connection: connection.client.origin.connection, intendedBroker: origin.intendedBroker,
             proof: origin.proof)
         authenticator.complete(connection)
-        connection.client.affinity = LoopAffinity(hasMoved: true)
-        loop.counters.connectionsMoved += 1
+        if origin.isHTTP {
+            // It stays on this loop, which has its connections to other brokers.
+            connection.client.affinity.pin()
+            loop.counters.connectionsOpened += 1
+        } else {
+            connection.client.affinity = LoopAffinity(hasMoved: true)
+            loop.counters.connectionsMoved += 1
+        }
         return connection
     }
 

@@ -24,6 +24,7 @@ package final class ClientState {
     var admittedUntil: Instant = Instant(nanoseconds: .min)
     var quotas: ConnectionQuotas?
     var traffic: ClientTraffic.Lease = ClientTraffic.Lease()
+    var topicTraffic: TopicClients.Leases = TopicClients.Leases()
     /// Since the last authentication.
     var throttledNanoseconds: Int64 = 0
     var hasProduced: Bool = false

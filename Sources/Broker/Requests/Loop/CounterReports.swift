@@ -1,4 +1,6 @@
 import Loops
+import Messages
+import Partitions
 import Vocabulary
 
 /// What comes of a loop's counters: how long requests took that are answered, and when all of it is published.
@@ -7,28 +9,34 @@ struct CounterReports {
     private var answered: [(apiKey: Int16, receivedAt: Instant)] = []
     private var publishedAt: Instant
     private var changesPublished: UInt64 = 0
+    private var traffic: TrafficRecorder
 
     private static let publishedEveryMs: Int64 = 250
 
-    init(now: Instant) { publishedAt = now }
+    init(now: Instant) { (publishedAt, traffic) = (now, TrafficRecorder(now: now)) }
 
     mutating func noteAnswered(_ apiKey: Int16, receivedAt: Instant) { answered.append((apiKey, receivedAt)) }
 
     /// The host has handed the answers to their sockets, and it is later now.
     mutating func countAnswered(in counters: inout LoopCounters, now: Instant) {
         if answered.isEmpty { return }
-        for request in answered { counters.request(request.apiKey, nanoseconds: now - request.receivedAt) }
+        for request in answered {
+            counters.request(request.apiKey, nanoseconds: now - request.receivedAt)
+            if request.apiKey == ApiKey.produce.rawValue { traffic.recordProduce(nanoseconds: now - request.receivedAt) }
+        }
         answered.removeAll(keepingCapacity: true)
     }
 
     /// - Returns: when to do it again, if something has been counted since.
-    mutating func publish(_ counters: LoopCounters, now: Instant, _ publish: () -> Void) -> Instant? {
+    mutating func publish(_ counters: LoopCounters, of loop: LoopID, to metrics: Metrics, at moment: Moment) -> Instant? {
+        let now = moment.instant
         let changes = counters.changes + counters.connectionsOpened + counters.connectionsClosed + counters.connectionsMoved
         if changes == changesPublished { return nil }
         let due = publishedAt.adding(milliseconds: Self.publishedEveryMs)
         guard now >= due else { return due }
         (publishedAt, changesPublished) = (now, changes)
-        publish()
+        metrics.publish(counters, of: loop)
+        traffic.report(counters, to: metrics.history, now: moment)
         return nil
     }
 }

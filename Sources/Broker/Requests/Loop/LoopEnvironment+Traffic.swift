@@ -1,7 +1,7 @@
 package import Loops
 package import Partitions
 
-/// The byte counters of Produce and Fetch. Both are cached, so a request neither hashes nor allocates for them.
+/// The byte counters of Produce and Fetch. They are cached, so that most requests neither lock nor allocate for them.
 extension LoopEnvironment {
     package func traffic(of partition: Partition) -> TrafficCounters {
         partition.traffic {
@@ -12,5 +12,11 @@ extension LoopEnvironment {
     package func traffic(of context: RequestContext, on connection: BrokerConnection) -> TrafficCounters {
         connection.client.traffic.counters(
             of: context.clientID ?? "", in: broker.metrics.clientTraffic, now: now)
+    }
+
+    package func traffic(of context: RequestContext, on connection: BrokerConnection, in partition: Partition) -> TrafficCounters? {
+        connection.client.topicTraffic.counters(of: partition.topicID, in: broker.metrics.topicClients, now: now) {
+            TopicClients.Client(id: context.clientID ?? "", principal: context.origin.principal, address: context.origin.address)
+        }
     }
 }

@@ -70,7 +70,7 @@ package final class LoopEnvironment {
 
     /// - Returns: when to call again, if there are unpublished counts.
     package func publishCounters() -> Instant? {
-        reports.publish(counters, now: now) { broker.metrics.publish(counters, of: id) }
+        reports.publish(counters, of: id, to: broker.metrics, at: turn.now)
     }
 
     /// The latency is recorded at the next `begin`, after the host has sent the response.
@@ -99,7 +99,7 @@ package final class LoopEnvironment {
     package func view(for context: RequestContext) -> ClusterView {
         ClusterView(
             topology: topology, config: broker.config, clusterID: broker.clusterID,
-            listener: context.origin.listener)
+            listener: context.origin.listener, acceptsAnyListener: context.origin.isHTTP)
     }
 
     func makeConnection(listener: String, address: String, isOutbound: Bool) -> BrokerConnection {

@@ -3,6 +3,7 @@
 /// evhttp truncates a line at NUL and accepts bare LF, folded lines and spaces in field names. A proxy could frame
 /// such a request differently, and most of it is no longer visible after parsing.
 package struct HTTPHeadScanner {
+    package static let apiPrefix = "/api/"
     private static let fieldsMax = 256
     private static let tokenSymbols = Array("!#$%&'*+-.^_`|~".utf8)
 
@@ -11,6 +12,13 @@ package struct HTTPHeadScanner {
     private var lineCount = 0
     package private(set) var isMalformed = false
     package private(set) var isComplete = false
+    /// Without the empty lines before the request line.
+    package private(set) var byteCount = 0
+    package private(set) var method = ""
+    /// Known as soon as the target has begun, even if the request line never ends.
+    package private(set) var isForAPI = false
+    /// `Int.max` if it overflows.
+    package private(set) var contentLength: Int?
 
     package init() {}
 
@@ -25,11 +33,14 @@ package struct HTTPHeadScanner {
             if lineCount == 0, line.isEmpty, byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") {
                 skipped += 1
             } else if byte == UInt8(ascii: "\n") {
+                byteCount += 1
                 endLine()
             } else {
+                byteCount += 1
                 // Checked at once, because a TLS handshake may never contain a line feed.
                 isMalformed = Self.isControl(byte) && byte != UInt8(ascii: "\r")
                 line.append(byte)
+                if lineCount == 0, line.count <= 32 { readStartOfRequestLine() }
             }
             if isMalformed { isComplete = true }
             if isComplete { break }
@@ -44,8 +55,23 @@ package struct HTTPHeadScanner {
         if line.contains(UInt8(ascii: "\r")) || !(lineCount == 0 ? isRequestLine : isFieldLine) {
             isMalformed = true
         }
+        readContentLength()
         lineCount += 1
         line.removeAll(keepingCapacity: true)
+    }
+
+    private mutating func readStartOfRequestLine() {
+        guard let space = line.firstIndex(of: UInt8(ascii: " ")) else { return }
+        method = String(decoding: line[..<space], as: UTF8.self)
+        isForAPI = line[(space + 1)...].starts(with: Self.apiPrefix.utf8)
+    }
+
+    private mutating func readContentLength() {
+        let name = "content-length:".utf8
+        guard line.prefix(name.count).map({ $0 | 0x20 }).elementsEqual(name) else { return }
+        let digits = line.dropFirst(name.count).filter { $0 != UInt8(ascii: " ") && $0 != UInt8(ascii: "\t") }
+        guard !digits.isEmpty, digits.allSatisfy((UInt8(ascii: "0")...UInt8(ascii: "9")).contains) else { return }
+        contentLength = Int(String(decoding: digits, as: UTF8.self)) ?? .max
     }
 
     private var isRequestLine: Bool {

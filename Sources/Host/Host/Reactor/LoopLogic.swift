@@ -68,6 +68,7 @@ enum HostMessage<Message: Sendable>: Sendable {
     case adopt(descriptor: Int32, listener: OpenListener, peer: String, port: UInt16)
     case moved(MovedConnection)
     case adminClient(AdminClientConnection)
+    case httpClient(descriptor: Int32, RequestOrigin)
     /// The addresses of a host that this loop wants to connect to.
     case resolved(dial: UInt32, Result<[String], ResolverPool.Failure>)
     /// There is room in memory for so many bytes that the connection's frame lacks.

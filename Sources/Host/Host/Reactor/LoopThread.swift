@@ -226,6 +226,7 @@ final class LoopThread<Logic: LoopLogic> {
                 adopt(descriptor, listener: listener, peer: peer, port: port)
             case .moved(let moved): adopt(moved)
             case .adminClient(let client): adopt(client)
+            case .httpClient(let descriptor, let origin): adopt(descriptor, ofHTTPClient: origin)
             case .resolved(let dial, let addresses): resolved(dial, addresses)
             case .placed(let key, let lacking): placed(key, lacking)
             case .warmed(let key):

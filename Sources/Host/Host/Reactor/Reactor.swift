@@ -66,6 +66,19 @@ package final class Reactor: Sendable {
     /// Gives a loop a message from outside of all loops.
     package func post(_ mail: Mail) { context.post(mail) }
 
+    /// Opens a Kafka connection to this broker for a client of the HTTP API.
+    /// - Returns: a non-blocking socket; nil if the data loops do not run, or there is no free descriptor.
+    @_optimize(none)
+    package func connect(as origin: RequestOrigin) -> Int32? {
+        loops.withLock { loops in
+            var pair: [Int32] = [-1, -1]
+            let type = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
+            guard case .running = loops, socketpair(AF_UNIX, type, 0, &pair) == 0 else { return nil }
+            context.mailboxes.randomElement()!.post(.httpClient(descriptor: pair[1], origin))
+            return pair[0]
+        }
+    }
+
     /// Runs effects that arose before the loops ran.
     package func run(_ effects: [LoopEffect]) { context.run(effects) }
 
@@ -141,7 +154,7 @@ package final class Reactor: Sendable {
             mailbox.take(into: &messages)
             for message in messages {
                 switch message {
-                case .adopt(let descriptor, _, _, _): close(descriptor)
+                case .adopt(let descriptor, _, _, _), .httpClient(let descriptor, _): close(descriptor)
                 case .moved(let connection): close(connection.descriptor)
                 case .adminClient(let client): close(client.descriptor)
                 default: break

@@ -17,10 +17,13 @@ final class HTTPAuthenticator: Sendable {
     }
 
     static let listenerName: String = "HTTP"
+    static let bearerChallenge: String = #"Bearer realm="needletail""#
 
+    let acceptsPasswords: Bool
     private let security: SecuritySettings
     private let validators: [JWTValidator]
     private let passwords: Mutex<PasswordVerifier>
+    private let sessions: HTTPSessions
 
     init(_ security: SecuritySettings, clientListeners: [String]) {
         let listeners = clientListeners.compactMap { security[$0].sasl }
@@ -30,12 +33,17 @@ final class HTTPAuthenticator: Sendable {
             if case .keys = $0.trust { true } else { false }
         }
         passwords = Mutex(PasswordVerifier(listeners: listeners, entropy: security.entropy))
+        sessions = HTTPSessions(entropy: security.entropy)
+        let mechanisms = [SASLMechanism.plain] + ScramMechanism.allCases.map(\.sasl)
+        acceptsPasswords = listeners.contains { $0.mechanisms.contains(where: mechanisms.contains) }
     }
+
+    var acceptsTokens: Bool { !validators.isEmpty }
 
     /// The values of the WWW-Authenticate header.
     var challenges: [String] {
         [#"Basic realm="needletail", charset="UTF-8""#]
-            + (validators.isEmpty ? [] : [#"Bearer realm="needletail""#])
+            + (acceptsTokens ? [Self.bearerChallenge] : [])
     }
 
     func authenticate(_ request: HTTPServer.Request, image: ClusterImage) -> Outcome {
@@ -43,6 +51,7 @@ final class HTTPAuthenticator: Sendable {
             let words = header.exact.split(separator: " ")
             switch words.count == 2 ? words[0].lowercased() : "" {
             case "basic": return basic(words[1], from: request.peer, image: image)
+            case "bearer" where words[1].hasPrefix(HTTPSessions.tokenPrefix): return session(words[1], image: image)
             case "bearer": return bearer(words[1])
             default:
                 return .failed(
@@ -67,19 +76,38 @@ final class HTTPAuthenticator: Sendable {
             return .failed(
                 SASLFailure(reason: "The credentials are not USER:PASSWORD in Base64."), scheme: "Basic")
         }
+        return check(user: parts[0], password: parts[1], from: address, image: image)
+    }
+
+    func check(user: String, password: String, from address: String, image: ClusterImage) -> Outcome {
         let outcome = passwords.withLock {
             $0.verify(
-                user: parts[0], password: parts[1], from: address,
+                user: user, password: password, from: address,
                 credentials: ImageCredentials(image, security),
                 nowMs: SystemClock.instant().nanoseconds / 1_000_000)
         }
         switch outcome {
-        case .accepted: return .authenticated(Principal("User:" + parts[0]))
+        case .accepted: return .authenticated(Principal("User:" + user))
         case .refused:
             return .failed(
-                SASLFailure(reason: "Unknown user or wrong password.", user: parts[0]), scheme: "Basic")
+                SASLFailure(reason: "Unknown user or wrong password.", user: user), scheme: "Basic")
         case .throttled: return .throttled
         }
+    }
+
+    func beginSession(user: String, image: ClusterImage) -> String {
+        sessions.begin(user: user, ImageCredentials(image, security), now: SystemClock.instant())
+    }
+
+    func endSession(of request: HTTPServer.Request) {
+        if let token = request.authorization?.exact.split(separator: " ").last { sessions.end(token) }
+    }
+
+    private func session(_ token: String, image: ClusterImage) -> Outcome {
+        guard let user = sessions.user(of: token, ImageCredentials(image, security), now: SystemClock.instant()) else {
+            return .failed(SASLFailure(reason: "The session has ended, or belongs to another broker."), scheme: "Bearer")
+        }
+        return .authenticated(Principal("User:" + user))
     }
 
     /// RFC 6750.

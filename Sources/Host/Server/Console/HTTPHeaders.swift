@@ -1,10 +1,12 @@
 /// A request's header fields, by lowercase name.
-struct HTTPHeaders {
+package struct HTTPHeaders: Sendable {
     private var values: [String: [String]] = [:]
 
-    subscript(name: String) -> [String] { values[name] ?? [] }
+    package init() {}
 
-    mutating func add(name: String, value: String) {
+    package subscript(name: String) -> [String] { values[name] ?? [] }
+
+    package mutating func add(name: String, value: String) {
         values[name.lowercased(), default: []].append(String(value.drop { $0 == " " || $0 == "\t" }))
     }
 

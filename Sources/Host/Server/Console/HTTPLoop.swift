@@ -7,6 +7,8 @@ import Host
 final class HTTPLoop {
     enum Message: Sendable {
         case response(requestID: Int, HTTPServer.Answer)
+        /// The next piece of a streamed body; nil ends it.
+        case piece(requestID: Int, [UInt8]?)
         case stop
     }
 
@@ -44,8 +46,8 @@ final class HTTPLoop {
         self.timeouts = timeouts
         self.respond = respond
         self.tls = tls
-        evhttp_set_max_headers_size(http, HTTPResponder.headBytesMax)
-        evhttp_set_max_body_size(http, HTTPResponder.bodyBytesMax)
+        evhttp_set_max_headers_size(http, HTTPRequestLimits.headBytesMax)
+        evhttp_set_max_body_size(http, HTTPRequestLimits.bodyBytesMax)
         evhttp_set_allowed_methods(http, .max)  // Otherwise evhttp responds with 501 instead of our 405.
     }
 
@@ -113,7 +115,8 @@ final class HTTPLoop {
         accepted.attach(to: connection)
         streams[ObjectIdentifier(responder)] = accepted
         connections.append(responder)
-        if connections.count > Self.connectionsMax { connections[0].close() }
+        // The API limits its own requests to fewer than there are connections.
+        if connections.count > Self.connectionsMax { connections.first { !$0.isServingAPI }?.close() }
     }
 
     // MARK: - Requests
@@ -128,7 +131,7 @@ final class HTTPLoop {
         let authorization = evhttp_find_header(request.pointee.input_headers, "authorization")
         valid.authorization = authorization.map { String(cString: $0) }
         respond(valid) { [mailbox, lastRequestID] answer in
-            let answer = answer ?? .text(404, "Not found. Try GET /metrics, /health or /ready.")
+            let answer = answer ?? .text(404, "Not found. Try GET /, /api/v1/openapi.json, /metrics, /health or /ready.")
             mailbox.post(.response(requestID: lastRequestID, answer))
         }
     }
@@ -138,7 +141,14 @@ final class HTTPLoop {
         mailbox.drain(into: &messages)
         for message in messages {
             switch message {
-            case .response(let id, let answer): connections.first { $0.pendingRequestID == id }?.send(answer)
+            case .response(let id, let answer):
+                guard let responder = connections.first(where: { $0.pendingRequestID == id }) else {
+                    answer.stream?.close()
+                    continue
+                }
+                answer.stream?.open { [mailbox] in mailbox.post(.piece(requestID: id, $0)) }
+                responder.send(answer)
+            case .piece(let id, let bytes): connections.first { $0.pendingRequestID == id }?.send(piece: bytes)
             case .stop: event_base_loopexit(base, nil)  // Finishes this iteration, including any `adopt`.
             }
         }

@@ -7,15 +7,13 @@ import Host
 /// evhttp has only inactivity timeouts and does not limit its input buffer, so this type watches both buffers to
 /// enforce deadlines and a memory limit. evhttp owns the connection; every pointer here is invalid after `didClose`.
 final class HTTPResponder {
-    static let headBytesMax = 16 << 10
-    static let bodyBytesMax = 64 << 10
     /// evhttp leaves the body of any other method unread.
     private static let methodsWithBody = [
         EVHTTP_REQ_GET, EVHTTP_REQ_POST, EVHTTP_REQ_PUT, EVHTTP_REQ_PATCH, EVHTTP_REQ_DELETE,
         EVHTTP_REQ_OPTIONS, EVHTTP_REQ_CONNECT,
     ]
 
-    private enum Phase { case reading, handling, writing, lingering, closing }
+    private enum Phase { case reading, handling, streaming, writing, lingering, closing }
 
     private let connection: OpaquePointer
     private let timeouts: HTTPServer.Timeouts
@@ -26,6 +24,10 @@ final class HTTPResponder {
     private var scanner = HTTPHeadScanner()
     private var pending: (id: Int, request: UnsafeMutablePointer<evhttp_request>)?
     private var keepsAlive = false
+    private var isDiscarding = false
+    private var bodyStream: HTTPBodyStream?
+    /// Of the current request, and of any that were sent with it.
+    private var bytesRead = 0
 
     /// The caller must retain the responder until `onClose` is called.
     init(
@@ -58,6 +60,7 @@ final class HTTPResponder {
     // MARK: - Requests and responses
 
     var pendingRequestID: Int? { pending?.id }
+    var isServingAPI: Bool { pending != nil && scanner.isForAPI }
 
     func owns(_ request: UnsafeMutablePointer<evhttp_request>) -> Bool { request.pointee.evcon == connection }
 
@@ -69,61 +72,115 @@ final class HTTPResponder {
         event_del(deadline)  // The handler's time does not count against the client.
 
         let method = request.pointee.type
-        let isPost = method == EVHTTP_REQ_POST
         let headers = headers(of: request)
         let isChunked = request.pointee.chunked != 0 && Self.methodsWithBody.contains(method)
         guard scanner.isValid,
             headers.hasValidFraming(
                 bodyBytes: request.pointee.body_size, isChunked: isChunked)
         else {
-            send(.text(400, "Invalid request body framing. Check Content-Length and Transfer-Encoding."))
+            let message = "Invalid request body framing. Check Content-Length and Transfer-Encoding."
+            send(scanner.isForAPI ? .error(400, "INVALID_REQUEST", message) : .text(400, message))
             return nil
         }
         // evhttp accepts malformed chunks, so the bytes after a chunked body cannot be trusted to start a request.
         keepsAlive = !isChunked && headers.keepsAlive(byDefault: request.pointee.minor > 0)
-        if !isPost, method != EVHTTP_REQ_GET, method != EVHTTP_REQ_HEAD {
-            send(.text(405, "Method not allowed. Use GET, HEAD or POST."))
-            return nil
-        }
-        if isPost, headers["x-needletail-admin"].isEmpty {
-            send(.text(403, "A POST needs the header x-needletail-admin."))
-            return nil
-        }
         let target = String(cString: request.pointee.uri)
         let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         // A target may also be an absolute URL (RFC 9112, section 3.2.2).
         let isURL = evhttp_uri_get_scheme(request.pointee.uri_elems) != nil
         let urlPath = isURL ? evhttp_uri_get_path(request.pointee.uri_elems) : nil
         let path = urlPath.map { String(cString: $0) } ?? String(parts[0].prefix { $0 != "#" })
-        return HTTPServer.Request(isPost: isPost, path: path, query: parts.count > 1 ? String(parts[1]) : "")
+        var valid = HTTPServer.Request(method: scanner.method, path: path, query: parts.count > 1 ? String(parts[1]) : "")
+        valid.headers = headers
+        if valid.isForAPI {
+            let body = request.pointee.input_buffer
+            valid.body = Array(UnsafeBufferPointer(start: evbuffer_pullup(body, -1), count: evbuffer_get_length(body)))
+            evbuffer_drain(body, valid.body.count)
+        } else if !["GET", "HEAD", "POST"].contains(valid.method) {
+            var refusal = HTTPServer.Answer.text(405, "Method not allowed. Use GET, HEAD or POST.")
+            refusal.headers = [("allow", "GET, HEAD, POST")]
+            send(refusal)
+            return nil
+        } else if valid.isPost, headers["x-needletail-admin"].isEmpty {
+            send(.text(403, "A POST needs the header x-needletail-admin."))
+            return nil
+        }
+        return valid
     }
 
     /// Responds to the pending request.
     func send(_ answer: HTTPServer.Answer) {
-        guard phase == .handling, let request = pending.take()?.request else { return }
-        phase = .writing
+        guard phase == .handling, let request = pending?.request else { return answer.stream?.close() ?? () }
+        let isHead = request.pointee.type == EVHTTP_REQ_HEAD
+        if isHead { answer.stream?.close() } else { bodyStream = answer.stream }
+        keepsAlive = keepsAlive && answer.stream == nil
         setDeadline(timeouts.transferMs)
         // evhttp derives keep-alive from these. Make it agree with `keepsAlive`.
         request.pointee.flags &= ~EVHTTP_PROXY_REQUEST
         evhttp_clear_headers(request.pointee.input_headers)
         if keepsAlive { evhttp_add_header(request.pointee.input_headers, "connection", "keep-alive") }
-
-        let headers = request.pointee.output_headers
-        evhttp_add_header(headers, "content-type", answer.contentType)
-        evhttp_add_header(headers, "content-length", "\(answer.body.utf8.count)")
-        evhttp_add_header(headers, "x-content-type-options", "nosniff")
-        for (name, value) in answer.headers { evhttp_add_header(headers, name, value) }
-        if !keepsAlive { evhttp_add_header(headers, "connection", "close") }
-        if answer.status == 405 { evhttp_add_header(headers, "allow", "GET, HEAD, POST") }
-        if request.pointee.type != EVHTTP_REQ_HEAD {
-            evbuffer_add(request.pointee.output_buffer, answer.body, answer.body.utf8.count)
+        for (name, value) in headers(of: answer) { evhttp_add_header(request.pointee.output_headers, name, value) }
+        if bodyStream != nil {
+            phase = .streaming
+            evhttp_send_reply_start(request, Int32(answer.status), nil)
+            bufferevent_enable(stream, Int16(EV_READ))  // To notice when the client closes.
+            return
         }
+        (phase, pending) = (.writing, nil)
+        if !isHead { evbuffer_add(request.pointee.output_buffer, answer.body, answer.body.count) }
         evhttp_send_reply(request, Int32(answer.status), nil, nil)
+        didComplete(request)
+    }
+
+    /// - Parameter piece: nil ends the body.
+    func send(piece: [UInt8]?) {
+        guard phase == .streaming, let request = pending?.request else { return }
+        setDeadline(timeouts.idleMs)
+        if let piece {
+            let buffer = evbuffer_new()
+            evbuffer_add(buffer, piece, piece.count)
+            evhttp_send_reply_chunk(request, buffer)
+            evbuffer_free(buffer)
+        } else if request.pointee.chunked == 0 {
+            // HTTP/1.0 ends a body by closing.
+            if evbuffer_get_length(output) == 0 { linger() } else { phase = .writing }
+        } else {
+            (phase, pending) = (.writing, nil)
+            evhttp_send_reply_end(request)
+            didComplete(request)
+        }
+    }
+
+    private func didComplete(_ request: UnsafeMutablePointer<evhttp_request>) {
         // The head is serialized. evhttp reads the headers again after writing it, and must leave closing to `linger`.
-        evhttp_clear_headers(headers)
+        evhttp_clear_headers(request.pointee.output_headers)
         evhttp_add_header(request.pointee.input_headers, "connection", "keep-alive")
         // Reading while writing would buffer pipelined requests, and drop the response on a half-close.
         bufferevent_disable(stream, Int16(EV_READ))
+    }
+
+    /// Responds to a request that has not arrived in full. evhttp would send an HTML page.
+    private func refuse(_ answer: HTTPServer.Answer) {
+        (phase, keepsAlive) = (.writing, false)
+        setDeadline(timeouts.transferMs)
+        var onEvent: bufferevent_event_cb?
+        bufferevent_getcb(stream, nil, nil, &onEvent, nil)
+        bufferevent_setcb(stream, nil, nil, onEvent, UnsafeMutableRawPointer(connection))
+        isDiscarding = true
+        discardInput()
+        let head = headers(of: answer).reduce("HTTP/1.1 \(answer.status) Request Too Large\r\n") { $0 + "\($1.name): \($1.value)\r\n" }
+        let bytes = Array((head + "\r\n").utf8) + answer.body
+        bufferevent_write(stream, bytes, bytes.count)
+        bufferevent_enable(stream, Int16(EV_READ | EV_WRITE))
+    }
+
+    private func headers(of answer: HTTPServer.Answer) -> [(name: String, value: String)] {
+        var headers = [(name: "x-content-type-options", value: "nosniff")] + answer.headers
+        if answer.status != 204, answer.status != 304 {
+            headers.append(("content-type", answer.contentType))
+            if answer.stream == nil { headers.append(("content-length", "\(answer.body.count)")) }
+        }
+        return keepsAlive ? headers : headers + [("connection", "close")]
     }
 
     private func headers(of request: UnsafeMutablePointer<evhttp_request>) -> HTTPHeaders {
@@ -142,14 +199,23 @@ final class HTTPResponder {
     /// Inspects the last `count` bytes of the input before evhttp parses them.
     private func didRead(_ count: Int) {
         let length = evbuffer_get_length(input)
-        if phase == .lingering { return discardInput() }
-        guard length <= Self.headBytesMax + Self.bodyBytesMax else { return close() }
-        guard count > 0, phase == .reading, !scanner.isComplete else { return }
-        let bytes = UnsafeBufferPointer(start: evbuffer_pullup(input, -1)!, count: length)
-        evbuffer_drain(input, scanner.scan(bytes.suffix(count)))
-        if scanner.isComplete { setDeadline(timeouts.transferMs) }
-        // evhttp has no call to fail a partial request. It responds to this invalid line with 400.
-        if scanner.isMalformed { evbuffer_prepend(input, "?\r\n", 3) }
+        if phase == .lingering || isDiscarding { return discardInput() }
+        if count > 0, phase == .reading { inspect(count, of: length) }
+        let bodyBytesMax = scanner.isForAPI ? HTTPRequestLimits.apiBodyBytesMax : HTTPRequestLimits.bodyBytesMax
+        if evbuffer_get_length(input) > HTTPRequestLimits.headBytesMax + bodyBytesMax { close() }
+    }
+
+    private func inspect(_ count: Int, of length: Int) {
+        bytesRead += count
+        if !scanner.isComplete {
+            let bytes = UnsafeBufferPointer(start: evbuffer_pullup(input, -1)!, count: length)
+            evbuffer_drain(input, scanner.scan(bytes.suffix(count)))
+            if scanner.isComplete { setDeadline(timeouts.transferMs) }
+            evhttp_connection_set_max_body_size(connection, scanner.isForAPI ? -1 : HTTPRequestLimits.bodyBytesMax)
+            // evhttp has no call to fail a partial request. It responds to this invalid line with 400.
+            if scanner.isMalformed { return _ = evbuffer_prepend(input, "?\r\n", 3) }
+        }
+        if let refusal = HTTPRequestLimits.refusal(of: scanner, bodyBytes: bytesRead - scanner.byteCount) { refuse(refusal) }
     }
 
     private func outputChanged(_ change: evbuffer_cb_info) {
@@ -163,9 +229,12 @@ final class HTTPResponder {
             case "413": close()  // An oversized body gets no response.
             default: phase = .writing  // Then close, which evhttp does not do after a malformed CONNECT.
             }
+        } else if phase == .streaming, length == 0, change.n_deleted > 0 {
+            event_del(deadline)
+            bodyStream?.didSend()
         } else if phase == .writing, length == 0 {
             guard keepsAlive else { return linger() }
-            (phase, scanner, keepsAlive) = (.reading, HTTPHeadScanner(), false)
+            (phase, scanner, keepsAlive, bytesRead) = (.reading, HTTPHeadScanner(), false, 0)
             setDeadline(timeouts.idleMs)
             didRead(evbuffer_get_length(input))
         }
@@ -200,6 +269,7 @@ final class HTTPResponder {
         evbuffer_remove_cb_entry(input, watchers.input)
         evbuffer_remove_cb_entry(output, watchers.output)
         event_free(deadline)
+        bodyStream?.close()
         onClose(self)
     }
 }

@@ -2,18 +2,25 @@ package import Host
 import Platform
 import Vocabulary
 
-/// HTTP for operators: `GET /metrics`, `/health` and `/ready`, and admin commands by POST. One thread; not on a hot path.
+/// The HTTP port's server. One thread; not on a hot path.
 ///
 /// Slow clients cannot lock others out: `HTTPLoop` limits the number of connections, and `HTTPResponder` the time and
-/// memory of each. A POST needs the header `x-needletail-admin`, which a browser does not send across origins.
+/// memory of each. Outside `/api/`, a POST needs the header `x-needletail-admin`, which a browser does not send across
+/// origins.
 package final class HTTPServer: Sendable {
     package struct Answer: Sendable {
         package var status: Int
         package var contentType: String
-        package var body: String
+        package var body: [UInt8]
+        /// Replaces `body`.
+        package var stream: HTTPBodyStream?
         package var headers: [(name: String, value: String)] = []
 
         package init(status: Int, contentType: String, body: String) {
+            self.init(status: status, contentType: contentType, bytes: Array(body.utf8))
+        }
+
+        package init(status: Int, contentType: String, bytes body: [UInt8]) {
             self.status = status
             self.contentType = contentType
             self.body = body
@@ -21,7 +28,8 @@ package final class HTTPServer: Sendable {
     }
 
     package struct Request: Sendable {
-        package let isPost: Bool
+        package let method: String
+        /// Not percent-decoded.
         package let path: String
         /// Behind the question mark, `to=3`.
         package let query: String
@@ -32,6 +40,14 @@ package final class HTTPServer: Sendable {
         package var certificateSubject: String?
         /// The value of the Authorization header: a secret.
         package var authorization: String?
+        package var headers = HTTPHeaders()
+        /// Empty outside the API.
+        package var body: [UInt8] = []
+
+        package init(method: String, path: String, query: String) { (self.method, self.path, self.query) = (method, path, query) }
+
+        package var isPost: Bool { method == "POST" }
+        package var isForAPI: Bool { path.hasPrefix(HTTPHeadScanner.apiPrefix) }
     }
 
     /// Answers a request, now or later; nil is 404.
@@ -78,5 +94,12 @@ extension HTTPServer.Answer {
     static func text(_ status: Int, _ line: String) -> HTTPServer.Answer {
         HTTPServer.Answer(
             status: status, contentType: "text/plain; charset=utf-8", body: Escape.terminal(line) + "\n")
+    }
+
+    /// The API's form of an error.
+    package static func error(_ status: Int, _ code: String, _ message: String) -> HTTPServer.Answer {
+        HTTPServer.Answer(
+            status: status, contentType: "application/json",
+            body: "{\"error\":{\"code\":\(Escape.json(code)),\"message\":\(Escape.json(message))}}\n")
     }
 }

@@ -1,0 +1,22 @@
+import Host
+
+/// The size limits of a request, and the API's responses to a request that exceeds one.
+package enum HTTPRequestLimits {
+    package static let headBytesMax: Int = 16 << 10
+    package static let bodyBytesMax: Int = 64 << 10
+    /// Enough for a record of 1 MiB in Base64.
+    package static let apiBodyBytesMax: Int = 2 << 20
+
+    /// - Parameter bodyBytes: received so far, including chunk headers.
+    /// - Returns: the response, if a request to the API is already known to be too large.
+    static func refusal(of head: HTTPHeadScanner, bodyBytes: Int) -> HTTPServer.Answer? {
+        guard head.isForAPI else { return nil }
+        if head.byteCount > headBytesMax {
+            return .error(431, "HEAD_TOO_LARGE", "The URL and headers exceed \(headBytesMax) bytes.")
+        }
+        guard head.isComplete, (head.contentLength ?? bodyBytes) > apiBodyBytesMax else { return nil }
+        return .error(
+            413, "BODY_TOO_LARGE",
+            "The request body exceeds \(apiBodyBytesMax) bytes. Send fewer records at once, or use a Kafka client.")
+    }
+}

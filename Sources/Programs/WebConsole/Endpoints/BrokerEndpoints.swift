@@ -1,0 +1,108 @@
+import Admin
+import Client
+import ClientRuntime
+import HashTreeCollections
+import Loops
+import Messages
+import Metadata
+import Server
+import Vocabulary
+
+/// Cordons and drains the broker that a request names.
+struct BrokerEndpoints {
+    let id: BrokerID
+    private let call: APICall
+
+    init(_ call: APICall) throws {
+        (self.call, id) = (call, BrokerID(Int32(call.integer("broker") ?? -1)))
+        // An unregistered broker can still be assigned replicas.
+        guard call.image.brokers[id] != nil || call.index.summary(of: call.image).replicas[id] != nil else {
+            throw APIError(.brokerIdNotRegistered, about: "broker \(id)")
+        }
+    }
+
+    @discardableResult
+    func cordon(_ isCordoned: Bool) throws -> HTTPServer.Answer {
+        let name = "cordoned.log.dirs"
+        let request = AdminRequests.alterBrokerConfigs(id.value, set: isCordoned ? [(name, "*")] : [], delete: isCordoned ? [] : [name])
+        for result in try call.kafka.call(request, to: id).responses {
+            try APIError.check(result.errorCode, result.errorMessage, about: "the configuration of broker \(id)")
+        }
+        return .done
+    }
+
+    func drain() throws -> JSON {
+        let isDryRun = call.body["dryRun"]?.isTrue == true
+        var moves = try plan()
+        if !isDryRun {
+            // A caller who may not reassign must not leave the broker cordoned.
+            try start([])
+            if call.image.brokers[id]?.isFenced == false { try cordon(true) }
+            // Includes the topics that were created before the cordon.
+            moves = try plan()
+            for first in stride(from: 0, to: moves.count, by: 1000) { try start(moves[first...].prefix(1000)) }
+        }
+        let shown = moves.prefix(100).map { move -> JSON in
+            ["topic": .string(move.name.topic), "partition": .of(move.name.partition), "replicas": .of(move.replicas.map(\.value)), "bytes": .int(move.bytes)]
+        }
+        return ["partitions": .of(moves.count), "bytes": .int(moves.reduce(0) { $0 + $1.bytes }), "moves": .array(shown), "started": .bool(!isDryRun)]
+    }
+
+    private func plan() throws -> [BalancePlan.Move] {
+        let queries = PartitionQueries(call)
+        try queries.requireDescribeCluster()
+        var request = DescribeLogDirsRequest()
+        request.topics = []
+        let directories = call.kafka.callEach(request, on: queries.runningBrokers, timeoutMs: 5000)
+        let (sizes, image) = (queries.sizes(of: nil, timeoutMs: 5000), call.image)
+        let brokers = image.brokersByID.map { broker in
+            // A broker that does not respond gets no replicas either.
+            BalancePlan.Broker(
+                id: broker.id, rack: broker.rack, leaves: broker.id == id, isCordoned: directories[broker.id]?.results.allSatisfy(\.isCordoned) ?? true)
+        }
+        let partitions = image.topicsByName.flatMap { topic in
+            image.partitions(of: topic).enumerated().map { index, state in
+                BalancePlan.Partition(
+                    PartitionName(topic: topic.name, partition: Int32(index)), replicas: state.replicas.filter { !state.removing.contains($0) },
+                    bytes: sizes[TopicPartition(topic: topic.name, partition: Int32(index))]?.values.max() ?? 0)
+            }
+        }
+        let plan = BalancePlan(brokers: brokers, partitions: partitions, evensOut: false)
+        guard let stuck = plan.stuck.first else { return plan.moves }
+        throw APIError(
+            409, "NO_ELIGIBLE_BROKER",
+            "\(plan.stuck.count) of the partitions on broker \(id), such as \(stuck.topic)-\(stuck.partition), already have a replica on every "
+                + "eligible broker. Add a broker, uncordon one, or lower the replication factor.")
+    }
+
+    private func start(_ moves: ArraySlice<BalancePlan.Move>) throws {
+        let response = try call.kafka.call(AdminRequests.reassign(moves.map { ($0.name.topic, $0.name.partition, $0.replicas.map(\.value)) }))
+        try APIError.check(response.errorCode, response.errorMessage, about: "the reassignment")
+        for topic in response.responses {
+            for result in topic.partitions where ErrorCode.of(result.errorCode) != .unknownTopicOrPartition {
+                try APIError.check(result.errorCode, result.errorMessage, about: "the reassignment of \(topic.name)-\(result.partitionIndex)")
+            }
+        }
+    }
+}
+
+struct ReassignmentList {
+    let call: APICall
+
+    func json() throws -> JSON {
+        let response = try call.kafka.call(AdminRequests.listReassignments())
+        try APIError.check(response.errorCode, response.errorMessage, about: "reassignments")
+        let all = response.topics.flatMap { topic in topic.partitions.map { (TopicPartition(topic: topic.name, partition: $0.partitionIndex), $0) } }
+        let page = call.page(all, key: { "\($0.0.topic) \(sortKey($0.0.partition))" }, searching: \.0.topic)
+        let sizes = PartitionQueries(call).sizes(of: page.items.map(\.0))
+        return page.json { place, move in
+            let size = sizes[place]?.values.max()
+            let copied = move.addingReplicas.reduce(0) { $0 + (sizes[place]?[BrokerID($1)] ?? 0) }
+            return [
+                "topic": .string(place.topic), "partition": .of(place.partition), "replicas": .of(move.replicas), "adding": .of(move.addingReplicas),
+                "removing": .of(move.removingReplicas), "totalBytes": .of(size.map { $0 * Int64(move.addingReplicas.count) }),
+                "copiedBytes": .of(size.map { _ in copied }),
+            ]
+        }
+    }
+}

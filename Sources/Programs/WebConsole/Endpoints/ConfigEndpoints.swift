@@ -1,0 +1,41 @@
+import Admin
+import ClientRuntime
+import Messages
+import Metadata
+import Vocabulary
+
+struct ConfigEndpoints {
+    let call: APICall
+
+    func listOfTopic() throws -> JSON {
+        let name = call.text("topic") ?? ""
+        return try list(AdminRequests.describeTopicConfigs([name]), at: nil, about: "the configuration of topic \(name)")
+    }
+
+    func list(ofBroker id: BrokerID) throws -> JSON {
+        let subject = "the configuration of broker \(id)"
+        guard call.image.broker(id)?.isFenced == false else { throw APIError(.brokerNotAvailable, "The broker is not running.", about: subject) }
+        return try list(AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"]), at: id, about: subject)
+    }
+
+    private func list(_ request: DescribeConfigsRequest, at broker: BrokerID?, about subject: String) throws -> JSON {
+        var request = request
+        request.includeDocumentation = true
+        let results = try call.kafka.call(request, to: broker).results
+        for result in results { try APIError.check(result.errorCode, result.errorMessage, about: subject) }
+        return call.page(results.flatMap(\.configs), key: \.name).json { config in
+            let source =
+                switch ConfigSource(rawValue: config.configSource) {
+                case .topic: "topic"
+                case .dynamicBroker: "broker"
+                case .dynamicDefaultBroker: "cluster"
+                case .staticBroker: "file"
+                default: "default"
+                }
+            return [
+                "name": .string(config.name), "value": .of(config.value), "source": .string(source), "readOnly": .bool(config.readOnly),
+                "sensitive": .bool(config.isSensitive), "documentation": .of(config.documentation),
+            ]
+        }
+    }
+}

@@ -1,0 +1,65 @@
+import Admin
+import ClientRuntime
+import Messages
+import Metadata
+import Server
+import Vocabulary
+
+struct TopicChanges {
+    let call: APICall
+
+    private var name: String { call.text("topic") ?? call.body["name"]?.string ?? "" }
+
+    func create() throws -> JSON {
+        let request = AdminRequests.createTopics(
+            [name], partitions: Int32(call.body["partitions"]?.integer ?? -1), replicationFactor: Int16(call.body["replicationFactor"]?.integer ?? -1),
+            configs: try configs().set, validateOnly: false, timeoutMs: KafkaSession.changeTimeoutMs)
+        let result = try call.kafka.call(request).topics[0]
+        try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
+        // The response has the counts only for a caller who may describe the configuration.
+        let partitions = call.image.topic(named: name).map(call.image.partitions(of:))
+        return [
+            "name": .string(name), "id": .string(result.topicId.description), "partitions": .of(partitions?.count ?? Int(result.numPartitions)),
+            "replicationFactor": .of(partitions?.first?.replicas.count ?? Int(result.replicationFactor)),
+        ]
+    }
+
+    func alter() throws -> HTTPServer.Answer {
+        let (current, changes) = (try PartitionQueries(call).topic().partitions.count, try configs())
+        // Repeating a request is not an error.
+        let count = call.body["partitions"]?.integer.flatMap { $0 == current ? nil : Int32($0) }
+        let changesConfigs = !changes.set.isEmpty || !changes.delete.isEmpty
+        for validateOnly in count != nil && changesConfigs ? [true, false] : [false] {
+            if changesConfigs {
+                var request = AdminRequests.alterTopicConfigs(name, set: changes.set, delete: changes.delete)
+                request.validateOnly = validateOnly
+                for result in try call.kafka.call(request).responses { try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)") }
+            }
+            guard let count else { continue }
+            var request = AdminRequests.createPartitions(name, count: count, timeoutMs: KafkaSession.changeTimeoutMs)
+            request.validateOnly = validateOnly
+            for result in try call.kafka.call(request).results { try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)") }
+        }
+        return .done
+    }
+
+    func delete() throws -> HTTPServer.Answer {
+        if TopicName.isInternal(name) { throw APIError.invalid("\(name) holds the state of groups or transactions, and cannot be deleted over HTTP.") }
+        for result in try call.kafka.call(AdminRequests.deleteTopics([name], timeoutMs: KafkaSession.changeTimeoutMs)).responses {
+            try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
+        }
+        return .done
+    }
+
+    private func configs() throws -> (set: [(name: String, value: String)], delete: [String]) {
+        var changes: (set: [(name: String, value: String)], delete: [String]) = ([], [])
+        for (name, value) in call.body["configs"]?.members ?? [] {
+            guard name.utf8.count <= 1000 else { throw APIError.invalid("A name in body.configs is longer than 1000 bytes.") }
+            switch value {
+            case .null: changes.delete.append(name)
+            default: changes.set.append((name, value.string ?? value.integer.map(String.init) ?? "\(value.isTrue)"))
+            }
+        }
+        return changes
+    }
+}

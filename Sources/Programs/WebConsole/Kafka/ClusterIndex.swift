@@ -1,0 +1,60 @@
+import Client
+import HashTreeCollections
+import Messages
+import Metadata
+import Synchronization
+import Vocabulary
+
+/// What takes a pass over all topics, computed once per change of the metadata.
+final class ClusterIndex: Sendable {
+    struct Summary {
+        var replicas: [BrokerID: Int] = [:]
+        var leaders: [BrokerID: Int] = [:]
+        /// The internal topics, and those with a partition that lacks a leader or an in-sync replica.
+        var notableTopics: [String: ClusterView.Topic] = [:]
+    }
+
+    private let names: Mutex<(offset: Offset, names: [String])?> = Mutex(nil)
+    private let summary: Mutex<(offset: Offset, summary: Summary)?> = Mutex(nil)
+
+    func sortedTopicNames(in image: ClusterImage) -> [String] {
+        names.withLock { cached in
+            if cached?.offset != image.lastOffset { cached = (image.lastOffset, image.topicIDs.keys.sorted().map(\.text)) }
+            return cached!.names
+        }
+    }
+
+    func summary(of image: ClusterImage) -> Summary {
+        summary.withLock { cached in
+            if cached?.offset != image.lastOffset { cached = (image.lastOffset, Self.summarize(image)) }
+            return cached!.summary
+        }
+    }
+
+    private static func summarize(_ image: ClusterImage) -> Summary {
+        var (summary, metadata) = (Summary(), MetadataResponse())
+        for topic in image.topics.values {
+            let partitions = image.partitions.states(of: topic.id)
+            for state in partitions {
+                for replica in state.replicas { summary.replicas[replica, default: 0] += 1 }
+                summary.leaders[state.leader, default: 0] += 1
+            }
+            guard topic.isInternal || partitions.contains(where: { $0.leader == .none || $0.isr.count < $0.replicas.count }) else { continue }
+            var entry = MetadataResponse.MetadataResponseTopic()
+            entry.name = topic.name
+            entry.partitions = partitions.enumerated().map { index, state in
+                var partition = MetadataResponse.MetadataResponsePartition()
+                (partition.partitionIndex, partition.leaderId) = (Int32(index), state.leader.value)
+                // A replica that a reassignment is still copying is not missing.
+                partition.replicaNodes = state.replicas.filter { state.isr.contains($0) || !state.adding.contains($0) }.map(\.value)
+                partition.isrNodes = state.isr.map(\.value)
+                return partition
+            }
+            metadata.topics.append(entry)
+        }
+        var view = ClusterView()
+        view.apply(metadata)
+        for (name, topic) in view.topics { summary.notableTopics[name.text] = topic }
+        return summary
+    }
+}

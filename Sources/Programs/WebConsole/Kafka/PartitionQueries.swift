@@ -1,0 +1,133 @@
+import HashTreeCollections
+import Loops
+import Messages
+import Metadata
+import Vocabulary
+
+/// Looks up topics, offsets and sizes for the endpoints.
+struct PartitionQueries {
+    typealias Topic = MetadataResponse.MetadataResponseTopic
+    typealias Offsets = [TopicPartition: ListOffsetsResponse.ListOffsetsPartitionResponse]
+
+    static let latest: Int64 = -1
+    static let earliest: Int64 = -2
+
+    private let call: APICall
+
+    init(_ call: APICall) { self.call = call }
+
+    var runningBrokers: [BrokerID] { call.image.brokersByID.filter { !$0.isFenced }.map(\.id) }
+
+    /// Includes the entries with errors. Never creates a topic.
+    func metadata(of names: [String]) throws -> [Topic] {
+        if names.isEmpty { return [] }
+        var request = MetadataRequest()
+        request.allowAutoTopicCreation = false
+        request.topics = names.map { name in
+            var topic = MetadataRequest.MetadataRequestTopic()
+            topic.name = name
+            return topic
+        }
+        return try call.kafka.call(request).topics
+    }
+
+    /// - Parameter name: default: the one in the path.
+    func topic(_ name: String? = nil) throws -> Topic {
+        let name = name ?? call.text("topic") ?? ""
+        guard let topic = try metadata(of: [name]).first else { throw APIError(.unknownTopicOrPartition, about: "topic \(name)") }
+        let message = topic.errorCode == ErrorCode.invalidTopicException.rawValue ? TopicName.problem(name) : nil
+        try APIError.check(topic.errorCode, message, about: "topic \(name)")
+        return topic
+    }
+
+    /// Partitions whose leader does not respond are missing from the result.
+    /// - Parameters:
+    ///   - timeOf: also returns the timestamps of the records at these offsets.
+    ///   - isRequired: waits longer, and retries during an election.
+    func offsets(
+        of places: [TopicPartition], at timestamp: Int64, isCommitted: Bool = false, timeOf: [TopicPartition: Int64] = [:],
+        isRequired: Bool = false
+    ) throws -> Offsets {
+        // One request for each leader, so that a silent one does not hide the others.
+        let image = call.image
+        let byLeader = Dictionary(grouping: places) { place in
+            image.topicIDs[place.topic.exact].flatMap { image.partition($0, place.partition)?.leader } ?? .none
+        }
+        let requests = byLeader.filter { $0.key != .none }.values.map { places in
+            var request = ListOffsetsRequest()
+            (request.replicaId, request.isolationLevel) = (-1, isCommitted ? 1 : 0)
+            request.topics = Dictionary(grouping: places, by: \.topic).map { name, places in
+                var topic = ListOffsetsRequest.ListOffsetsTopic()
+                topic.name = name
+                topic.partitions = places.map { place in
+                    var partition = ListOffsetsRequest.ListOffsetsPartition()
+                    (partition.partitionIndex, partition.timestamp) = (place.partition, timestamp)
+                    partition.timeOfOffset = timeOf[place] ?? -1
+                    return partition
+                }
+                return topic
+            }
+            return request
+        }
+        let responses =
+            isRequired
+            ? try requests.map(call.kafka.callWithRetries)
+            : requests.map { call.kafka.send($0, timeoutMs: KafkaSession.detailTimeoutMs) }.compactMap { try? $0.response() }
+        var found: Offsets = [:]
+        for topic in responses.flatMap(\.topics) {
+            for partition in topic.partitions where partition.errorCode == 0 {
+                found[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = partition
+            }
+        }
+        return found
+    }
+
+    /// The size of each replica on a running broker. Empty without permission.
+    /// - Parameter places: nil for all.
+    func sizes(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs) -> [TopicPartition: [BrokerID: Int64]] {
+        guard places?.isEmpty != true, call.allows(Access(.describe, .cluster)) else { return [:] }
+        var request = DescribeLogDirsRequest()
+        request.topics = places.map { places in
+            Dictionary(grouping: places, by: \.topic).map { name, places in
+                var topic = DescribeLogDirsRequest.DescribableLogDirTopic()
+                (topic.topic, topic.partitions) = (name, places.map(\.partition))
+                return topic
+            }
+        }
+        var sizes: [TopicPartition: [BrokerID: Int64]] = [:]
+        for (broker, response) in call.kafka.callEach(request, on: runningBrokers, timeoutMs: timeoutMs) {
+            for topic in response.results.flatMap(\.topics) {
+                for partition in topic.partitions where !partition.isFutureKey {
+                    sizes[TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: [:]][broker] = partition.partitionSize
+                }
+            }
+        }
+        return sizes
+    }
+
+    /// A request for one broker's state and traffic, which needs DESCRIBE on the cluster.
+    static var statisticsRequest: DescribeClusterRequest {
+        var request = DescribeClusterRequest()
+        (request.includeStatistics, request.includeFencedBrokers) = (true, true)
+        return request
+    }
+
+    /// For data that is read from this broker's own state. A denial is audited.
+    @discardableResult
+    func requireDescribeCluster() throws -> DescribeClusterResponse {
+        let response = try call.kafka.call(Self.statisticsRequest)
+        try APIError.check(response.errorCode, about: "DESCRIBE on the cluster")
+        return response
+    }
+}
+
+extension MetadataResponse.MetadataResponseTopic {
+    var places: [TopicPartition] { partitions.map { TopicPartition(topic: name ?? "", partition: $0.partitionIndex) }.sorted() }
+
+    func place(_ partition: Int64) throws -> TopicPartition {
+        guard partition < partitions.count else {
+            throw APIError(.unknownTopicOrPartition, "It has no partition \(partition); the last is \(partitions.count - 1).", about: "topic \(name ?? "")")
+        }
+        return TopicPartition(topic: name ?? "", partition: Int32(partition))
+    }
+}

@@ -1,0 +1,153 @@
+import Client
+import ClientRuntime
+import Platform
+import Records
+import Vocabulary
+
+/// Reads one page of records, forwards or backwards, and merges the partitions by timestamp.
+struct RecordBrowser {
+    private struct Match {
+        let offset: Int64
+        let timestamp: Int64
+        let json: JSON
+        let bytes: Int
+    }
+
+    private struct Reader {
+        /// What has not been scanned. It shrinks from the end at which the reading starts.
+        var unread: Range<Int64>
+        /// In the order of reading.
+        var matches: ArraySlice<Match> = []
+        /// Logs can only be fetched forwards, so reading backwards fetches this many offsets before the end at a time.
+        var window: Int64
+    }
+
+    private static let scanBytesMax: Int = 64 << 20
+    private static let scanMs: Int64 = 5000
+    private static let responseBytesMax: Int = 8 << 20
+
+    private let source: RecordSource
+    private let format: RecordJSON
+    private let isBackwards: Bool
+    private let limit: Int
+    private let deadline: Instant
+    private var readers: [Int32: Reader] = [:]
+    /// With the positions that a cursor must keep.
+    private var unavailable: [Int32: Int64?] = [:]
+    private var scanned: (records: Int, bytes: Int) = (0, 0)
+    private var isThrottled: Bool = false
+
+    init(_ call: APICall) throws {
+        if call.integer("offset") != nil, call.integer("timestamp") != nil { throw APIError.invalid("Give either offset or timestamp.") }
+        (source, format) = (try RecordSource(call), RecordJSON(call))
+        (isBackwards, limit) = (call.text("order") == "newest", Int(call.integer("limit") ?? 100))
+        try source.requireReadPermission()
+        let (starts, ends) = (try source.offsets(at: PartitionQueries.earliest), try source.offsets(at: PartitionQueries.latest))
+        let resumed = try call.text("cursor").map(source.positions) ?? [:]
+        // Backwards, a position is the offset after the first record to return.
+        let step: Int64 = isBackwards ? 1 : 0
+        var byTime: [Int32: Int64]?
+        if let time = call.integer("timestamp"), resumed.count < source.partitions.count { byTime = try source.offsets(at: time + step) }
+        deadline = SystemClock.instant().adding(milliseconds: Self.scanMs)
+        for partition in source.partitions {
+            guard let start = starts[partition], let end = ends[partition].map({ max(start, $0) }),
+                resumed[partition] != nil || byTime == nil || byTime?[partition] != nil
+            else {
+                unavailable[partition] = .some(resumed[partition])
+                continue
+            }
+            let sought = byTime?[partition].map { $0 < 0 ? end : $0 } ?? call.integer("offset").map { $0 + step }
+            let position = min(max(resumed[partition] ?? sought ?? (isBackwards ? end : start), start), end)
+            readers[partition] = Reader(unread: isBackwards ? start..<position : position..<end, window: Int64(limit / source.partitions.count + 1))
+        }
+        if readers.isEmpty { throw APIError(.leaderNotAvailable, about: "topic \(source.name)") }
+    }
+
+    mutating func read() throws -> JSON {
+        var (items, bytes) = ([JSON](), 0)
+        while items.count < limit, bytes < Self.responseBytesMax {
+            // The next record may be in any partition, so each needs a match in hand. Without budget, the known ones are merged.
+            let waiting = readers.filter { $0.value.matches.isEmpty && !$0.value.unread.isEmpty }
+            if !waiting.isEmpty, hasBudget {
+                try scan(waiting, wanted: limit - items.count)
+                continue
+            }
+            let heads = readers.compactMap { partition, reader in reader.matches.first.map { (timestamp: $0.timestamp, partition: partition) } }
+            guard let head = isBackwards ? heads.max(by: <) : heads.min(by: <), let match = readers[head.partition]?.matches.popFirst() else { break }
+            items.append(match.json)
+            bytes += match.bytes
+        }
+        let isAtEnd = readers.values.allSatisfy { $0.matches.isEmpty && $0.unread.isEmpty }
+        var positions = unavailable.compactMapValues { $0 }
+        for (partition, reader) in readers {
+            positions[partition] =
+                isBackwards ? reader.matches.first.map { $0.offset + 1 } ?? reader.unread.upperBound : reader.matches.first?.offset ?? reader.unread.lowerBound
+        }
+        return [
+            "items": .array(items), "next": isAtEnd ? .null : .string(source.cursor(of: positions)),
+            "stoppedBy": .string(isAtEnd ? "end" : items.count == limit ? "limit" : "budget"), "scannedRecords": .of(scanned.records),
+            "scannedBytes": .of(scanned.bytes), "unavailablePartitions": .of(unavailable.keys.sorted()),
+        ]
+    }
+
+    private var hasBudget: Bool { !isThrottled && scanned.bytes < Self.scanBytesMax && SystemClock.instant() < deadline }
+
+    private mutating func scan(_ waiting: [Int32: Reader], wanted: Int) throws {
+        let starts = waiting.mapValues { isBackwards ? max($0.unread.lowerBound, $0.unread.upperBound - $0.window) : $0.unread.lowerBound }
+        let fetched = try source.fetch(starts, before: waiting.mapValues(\.unread.upperBound))
+        isThrottled = fetched.isThrottled
+        let isEmpty = !isThrottled && fetched.chunks.values.allSatisfy(\.bytes.isEmpty)
+        for (partition, var reader) in waiting {
+            guard let chunk = fetched.chunks[partition] else {
+                if isThrottled { continue }
+                unavailable[partition] = isBackwards ? reader.unread.upperBound : reader.unread.lowerBound
+                readers[partition] = nil
+                continue
+            }
+            // Another partition's batch may have taken the room. If none did, compaction has removed the rest.
+            if chunk.bytes.isEmpty, !isEmpty { continue }
+            let fetchedEnd = isEmpty ? reader.unread.upperBound : chunk.next.value
+            if isBackwards {
+                try scanBackwards(chunk, fetchedEnd: fetchedEnd, &reader, wanted: wanted)
+            } else {
+                let next = try collect(chunk, into: &reader, countMax: wanted)
+                reader.unread = (isEmpty ? fetchedEnd : next)..<reader.unread.upperBound
+            }
+            readers[partition] = reader
+            if !hasBudget { break }
+        }
+    }
+
+    private mutating func scanBackwards(_ chunk: FetchedChunk, fetchedEnd: Int64, _ reader: inout Reader, wanted: Int) throws {
+        let end = reader.unread.upperBound
+        let next = try collect(chunk, into: &reader, countMax: .max)
+        guard fetchedEnd >= end, next >= chunk.next.value else {
+            // The window is more than one fetch or one response holds.
+            (reader.matches, reader.window) = ([], max(1, min(next - chunk.from.value, (end - chunk.from.value) / 2)))
+            return
+        }
+        if reader.matches.count < wanted { reader.window = min(2 * reader.window, 1 << 40) }
+        reader.matches.reverse()
+        reader.unread = reader.unread.lowerBound..<chunk.from.value
+    }
+
+    /// Takes at least one record.
+    /// - Returns: the offset to continue at.
+    private mutating func collect(_ chunk: FetchedChunk, into reader: inout Reader, countMax: Int) throws -> Int64 {
+        let (format, bytesMax) = (format, Self.responseBytesMax / (isBackwards ? 1 : readers.count))
+        var (matches, kept, records, bytes) = (ArraySlice<Match>(), 0, 0, 0)
+        let next = try RecordSource.walk(chunk) { record, payload in
+            guard matches.count < countMax, kept < bytesMax, bytes < Self.scanBytesMax else { return false }
+            records += 1
+            bytes += 8 + (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0) + record.view.headers.count
+            guard format.matches(record.view, payload) else { return true }
+            let (json, size) = format.json(of: record, in: chunk.place, payload)
+            matches.append(Match(offset: record.offset.value, timestamp: record.timestamp.milliseconds, json: json, bytes: size))
+            kept += size
+            return true
+        }
+        reader.matches = matches
+        scanned = (scanned.records + records, scanned.bytes + bytes)
+        return next
+    }
+}

@@ -1,0 +1,120 @@
+import Client
+import ClientRuntime
+import Glibc
+import Platform
+import Records
+import Server
+import Vocabulary
+
+/// Follows a topic, and writes its records as server-sent events. An event's id holds the positions after it.
+struct RecordTail {
+    private static let checkMs: Int64 = 2000
+    private static let pieceBytesMax: Int = 1 << 20
+
+    private let call: APICall
+    private let format: RecordJSON
+    private var source: RecordSource
+    /// A partition that has had no leader yet is missing.
+    private var positions: [Int32: Int64]
+    private let initial: Int64
+    private var events: [UInt8] = []
+
+    init(_ call: APICall) throws {
+        (self.call, format, source) = (call, RecordJSON(call), try RecordSource(call))
+        try source.requireReadPermission()
+        initial = call.text("from") == "earliest" ? PartitionQueries.earliest : PartitionQueries.latest
+        positions = try source.offsets(at: initial)
+        if let id = call.request.headers["last-event-id"].first, !id.isEmpty {
+            // Partitions that were added since then start at 0.
+            for partition in source.partitions.dropFirst(id.count { $0 == "." }) { positions[partition] = 0 }
+            positions.merge(try source.positions(in: id)) { $1 }
+        }
+    }
+
+    /// Returns when the client has gone, or after an `error` event.
+    /// - Parameter checkAccess: throws once the credentials have expired, or the broker is stopping.
+    mutating func run(into stream: HTTPBodyStream, checkAccess: () throws -> Void) {
+        append("open", [:])
+        var nextCheck = SystemClock.instant().adding(milliseconds: Self.checkMs)
+        do {
+            while flush(to: stream) {
+                do {
+                    if SystemClock.instant() >= nextCheck {
+                        nextCheck = SystemClock.instant().adding(milliseconds: Self.checkMs)
+                        try checkAccess()
+                        // Keeps proxies from closing the connection.
+                        events += ":\n\n".utf8
+                        try refresh()
+                    }
+                    if let backlog = call.integer("maxBacklog") { try skip(keeping: backlog) }
+                    try fetch(into: stream)
+                } catch let error as APIError where ["QUOTA_EXCEEDED", "REQUEST_TIMED_OUT", "TOO_MANY_LOGINS"].contains(error.code) {
+                    usleep(250_000)
+                }
+            }
+        } catch {
+            stream.write(events + "event: error\ndata: ".utf8 + WebConsole.response(to: error).body + "\n".utf8)
+        }
+        stream.end()
+    }
+
+    private mutating func refresh() throws {
+        let current = try RecordSource(call)
+        guard current.isSameTopic(as: source) else { throw APIError(.unknownTopicId, "It was deleted and created again.", about: "topic \(source.name)") }
+        for partition in current.partitions.dropFirst(source.partitions.count) { positions[partition] = 0 }
+        source = current
+        if positions.count < source.partitions.count { positions.merge(try source.offsets(at: initial)) { known, _ in known } }
+    }
+
+    /// Each partition keeps its share of the backlog.
+    private mutating func skip(keeping backlog: Int64) throws {
+        usleep(250_000)
+        let ends = try source.offsets(at: PartitionQueries.latest)
+        let lags = ends.reduce(into: [Int32: Int64]()) { $0[$1.key] = max(0, $1.value - (positions[$1.key] ?? $1.value)) }
+        let total = lags.values.reduce(0.0) { $0 + Double($1) }
+        guard total > Double(backlog) else { return }
+        move(to: lags.filter { $0.value > 0 }.reduce(into: [:]) { $0[$1.key] = ends[$1.key]! - max(1, Int64(Double(backlog) * Double($1.value) / total)) })
+    }
+
+    private mutating func move(to targets: [Int32: Int64]) {
+        let skipped = targets.reduce(Int64(0)) { $0 &+ max(0, $1.value - (positions[$1.key] ?? $1.value)) }
+        positions.merge(targets) { $1 }
+        if skipped > 0 { append("skipped", ["records": .int(skipped)]) }
+    }
+
+    private mutating func fetch(into stream: HTTPBodyStream) throws {
+        if positions.isEmpty { return _ = usleep(250_000) }
+        let fetched = try source.fetch(positions, waitMs: 500, bytesMax: Self.pieceBytesMax)
+        for (partition, chunk) in fetched.chunks.sorted(by: { $0.key < $1.key }) {
+            var isOpen = true
+            let format = format
+            let next = try RecordSource.walk(chunk) { record, payload in
+                guard format.matches(record.view, payload) else { return true }
+                positions[partition] = record.offset.value + 1
+                append(nil, format.json(of: record, in: chunk.place, payload).json)
+                if events.count >= Self.pieceBytesMax { isOpen = flush(to: stream) }
+                return isOpen
+            }
+            positions[partition] = next
+        }
+        if fetched.errors.values.contains(.offsetOutOfRange) {
+            // Retention has passed the position, or the log was truncated.
+            let (starts, ends) = (try source.offsets(at: PartitionQueries.earliest), try source.offsets(at: PartitionQueries.latest))
+            let lost = positions.filter { fetched.errors[$0.key] == .offsetOutOfRange }
+            move(to: lost.reduce(into: [:]) { $0[$1.key] = max(starts[$1.key] ?? 0, min($1.value, ends[$1.key] ?? $1.value)) })
+        }
+        // A fetch with an error returns at once.
+        if !fetched.errors.isEmpty || fetched.isThrottled { usleep(100_000) }
+    }
+
+    private mutating func append(_ name: String?, _ data: JSON) {
+        events += "\(name.map { "event: \($0)\n" } ?? "")id: \(source.cursor(of: positions))\ndata: ".utf8
+        events += JSONCodec.encode(data)
+        events += "\n\n".utf8
+    }
+
+    private mutating func flush(to stream: HTTPBodyStream) -> Bool {
+        defer { events = [] }
+        return stream.write(events)
+    }
+}

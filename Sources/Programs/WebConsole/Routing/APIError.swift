@@ -1,0 +1,64 @@
+import Client
+import ClientRuntime
+import Server
+import Vocabulary
+
+/// A failed API request, with its HTTP status.
+struct APIError: Error {
+    let status: Int
+    let code: String
+    let message: String
+    var headers: [(name: String, value: String)] = []
+
+    init(_ status: Int, _ code: String, _ message: String) {
+        (self.status, self.code, self.message) = (status, code, message)
+        if status == 429 || status == 503 { headers = [("retry-after", "1")] }
+    }
+
+    /// - Parameter subject: such as "topic orders".
+    init(_ error: ErrorCode, _ message: String? = nil, about subject: String) {
+        let status = Self.status(of: error)
+        let advice =
+            switch status {
+            case 403 where error != .topicDeletionDisabled: "Permission denied. Ask an administrator for an ACL."
+            case 404: "It does not exist."
+            case 503: "A leader or coordinator is unavailable. Retry, and check the cluster's health."
+            default: error == .nonEmptyGroup ? "It has active members. Stop them first." : error.name
+            }
+        let reason = message.flatMap { $0.isEmpty || status == 403 ? nil : $0 } ?? advice
+        self.init(status, error.name, "\(subject.prefix(1).uppercased())\(subject.dropFirst().prefix(300)): \(reason)")
+    }
+
+    static func invalid(_ message: String) -> APIError { APIError(400, "INVALID_REQUEST", message) }
+
+    /// - Throws: unless the code is 0.
+    static func check(_ code: Int16, _ message: String? = nil, about subject: String) throws {
+        if code != 0 { throw APIError(.of(code), message, about: subject) }
+    }
+
+    var json: JSON { ["code": .string(code), "message": .string(message)] }
+
+    var response: HTTPServer.Answer {
+        var response = HTTPServer.Answer.error(status, code, message)
+        response.headers = headers
+        return response
+    }
+
+    private static func status(of error: ErrorCode) -> Int {
+        switch error {
+        case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed,
+            .transactionalIdAuthorizationFailed, .topicDeletionDisabled:
+            403
+        case .unknownTopicOrPartition, .unknownTopicId, .groupIdNotFound, .brokerIdNotRegistered: 404
+        case .topicAlreadyExists, .nonEmptyGroup, .reassignmentInProgress: 409
+        case .messageTooLarge, .recordListTooLarge: 413
+        case .throttlingQuotaExceeded: 429
+        case .unknownServerError: 500
+        case .brokerNotAvailable, .listenerNotFound, .notController, .requestTimedOut, .leaderNotAvailable,
+            .notLeaderOrFollower, .replicaNotAvailable, .offsetNotAvailable, .kafkaStorageError, .notEnoughReplicas,
+            .notEnoughReplicasAfterAppend, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notCoordinator:
+            503
+        default: 400
+        }
+    }
+}

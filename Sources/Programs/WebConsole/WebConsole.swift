@@ -1,0 +1,158 @@
+import CVersion
+import ClientRuntime
+import Loops
+import Platform
+package import Server
+import Vocabulary
+
+/// The console and its API. The HTTP thread authenticates a request, and a thread of its own handles it.
+package final class WebConsole: Sendable {
+    private let host: ConsoleHost
+    private let connections: ConnectionPool
+    private let index: ClusterIndex = ClusterIndex()
+    /// Together fewer than the HTTP server's connections, which leaves some for `/health` and `/metrics`.
+    private let requests: Slots = Slots(40, of: "API requests")
+    private let tails: Slots = Slots(16, of: "tails")
+    private let reads: Slots = Slots(4, of: "reads of records")
+
+    private init(_ host: ConsoleHost) { (self.host, connections) = (host, ConnectionPool(host.reactor)) }
+
+    package static func routes(for host: ConsoleHost) -> HTTPServer.Respond {
+        let console = WebConsole(host)
+        return { request, respond in
+            if let refusal = host.originGuard.refusal(of: request, isPage: !request.isForAPI) { return respond(refusal) }
+            guard request.isForAPI else { return respond(ConsoleFiles.response(to: request)) }
+            console.start(request) { response in
+                var response = response
+                response.headers.append(("cache-control", "no-store"))
+                respond(response)
+            }
+        }
+    }
+
+    private func start(_ request: HTTPServer.Request, _ respond: @escaping @Sendable (HTTPServer.Answer) -> Void) {
+        do {
+            let operation = try APIDocument.shared.operation(method: request.method, path: request.path)
+            let caller = try admit(request, to: operation)
+            let slots = operation.id == "tailRecords" ? tails : requests
+            try slots.take()
+            HostThread("http-api") { [self] in
+                defer { slots.release() }
+                do { try run(operation, request, caller, respond) } catch { respond(Self.response(to: error)) }
+            }.detach()
+        } catch {
+            respond(Self.response(to: error))
+        }
+    }
+
+    private func admit(_ request: HTTPServer.Request, to operation: APIDocument.Operation) throws -> APIAccess.Caller {
+        if operation.access == "public" {
+            return operation.id == "getSession" ? try host.access.identify(request) : host.access.anonymous(at: request.peer)
+        }
+        let caller = try host.access.identify(request)
+        if caller.needsLogin { throw APIAccess.Refusal(response: host.access.demandLogin(request)) }
+        if caller.isRestricted, operation.access == nil {
+            throw APIError(
+                403, "RESTRICTED",
+                "Without authentication, this is served only if http.listener is a loopback address. "
+                    + "Set up authentication, or set http.api.allow.anonymous=true.")
+        }
+        if host.broker.config.isControllerOnly { throw APIError(404, "CONTROLLER_NODE", "This node is only a controller. Use a broker's HTTP port.") }
+        guard host.isServing() else { throw APIError(503, "NOT_READY", "The broker is starting or stopping. GET /ready has the reason.") }
+        return caller
+    }
+
+    private func run(
+        _ operation: APIDocument.Operation, _ request: HTTPServer.Request, _ caller: APIAccess.Caller,
+        _ respond: (HTTPServer.Answer) -> Void
+    ) throws {
+        let document = APIDocument.shared
+        let parameters = try document.parameters(of: operation, path: request.path, query: request.query)
+        var body = JSON.null
+        if let schema = operation.bodySchema {
+            body = try JSONCodec.parse(request.body)
+            try document.validate(body, against: schema, at: "body")
+        }
+        let call = APICall(
+            request: request, caller: caller, parameters: parameters, body: body, host: host,
+            kafka: KafkaSession(caller, connections), index: index)
+        guard operation.id == "tailRecords" else { return respond(try handle(operation.id, call)) }
+        var tail = try RecordTail(call)
+        let stream = HTTPBodyStream()
+        var response = HTTPServer.Answer(status: 200, contentType: "text/event-stream", bytes: [])
+        // Asks nginx not to buffer.
+        (response.stream, response.headers) = (stream, [("x-accel-buffering", "no")])
+        respond(response)
+        tail.run(into: stream) { _ = try admit(request, to: operation) }
+    }
+
+    private func handle(_ operation: String, _ call: APICall) throws -> HTTPServer.Answer {
+        switch operation {
+        case "getDocument": HTTPServer.Answer(status: 200, contentType: "application/json", bytes: APIDocument.shared.bytes)
+        case "getSession": .json(session(call))
+        case "logIn": .json(try logIn(call), status: 201)
+        case "logOut": logOut(call)
+        case "getCluster": .json(try ClusterReport(call).json)
+        case "getTraffic": .json(try TrafficEndpoints(call: call).history())
+        case "listTopicClients": .json(try TrafficEndpoints(call: call).clients())
+        case "listBrokerConfigs": .json(try ConfigEndpoints(call: call).list(ofBroker: try BrokerEndpoints(call).id))
+        case "drainBroker": .json(try BrokerEndpoints(call).drain())
+        case "cordonBroker", "uncordonBroker": try BrokerEndpoints(call).cordon(operation == "cordonBroker")
+        case "listReassignments": .json(try ReassignmentList(call: call).json())
+        case "listTopics": .json(try TopicViews(call: call).list())
+        case "getTopic": .json(try TopicViews(call: call).describe())
+        case "listPartitions": .json(try TopicViews(call: call).partitions())
+        case "listTopicConfigs": .json(try ConfigEndpoints(call: call).listOfTopic())
+        case "createTopic": .json(try TopicChanges(call: call).create(), status: 201)
+        case "alterTopic": try TopicChanges(call: call).alter()
+        case "deleteTopic": try TopicChanges(call: call).delete()
+        case "readRecords": .json(try read(call))
+        case "produceRecords": try RecordProducer(call: call).produce()
+        case "listGroups": .json(try GroupViews(call).list())
+        case "getGroup": .json(try GroupViews(call).describe())
+        case "listMembers": .json(try GroupViews(call).members())
+        case "listGroupOffsets": .json(try GroupViews(call).offsets())
+        case "deleteGroup": try GroupChanges(call).delete()
+        case "commitOffsets": try GroupChanges(call).commit()
+        case "previewReset": .json(try GroupChanges(call).previewReset())
+        case "listTransactions": .json(try TransactionList(call: call).json())
+        case "getZnode": .json(try ZnodeViews(call).describe())
+        case "listZnodeChildren": .json(try ZnodeViews(call).children())
+        case "listUsers": .json(try SecurityViews(call: call).users())
+        case "listAcls": .json(try SecurityViews(call: call).acls())
+        case "listQuotas": .json(try SecurityViews(call: call).quotas())
+        default: invariantFailed("the operation \(operation) has no handler")
+        }
+    }
+
+    private func read(_ call: APICall) throws -> JSON {
+        try reads.take(waitingMs: 10_000)
+        defer { reads.release() }
+        var browser = try RecordBrowser(call)
+        return try browser.read()
+    }
+
+    private func session(_ call: APICall) -> JSON {
+        [
+            "principal": .of(call.caller.principal?.name.text), "loginRequired": .bool(call.caller.needsLogin),
+            "restricted": .bool(call.caller.isRestricted), "methods": .array(host.access.loginMethods.map(JSON.string)),
+            "nodeId": .of(host.broker.config.nodeID.value), "isController": .bool(host.broker.config.isControllerOnly),
+            "version": .string(String(cString: nt_release_number())),
+        ]
+    }
+
+    private func logIn(_ call: APICall) throws -> JSON {
+        let user = call.body["username"]?.string ?? ""
+        let session = try host.access.logIn(user: user, password: call.body["password"]?.string ?? "", call.request)
+        return ["token": .string(session.token), "principal": .string("User:" + user), "expiresAt": .int(session.expiresAt)]
+    }
+
+    private func logOut(_ call: APICall) -> HTTPServer.Answer {
+        host.access.logOut(call.request)
+        return .done
+    }
+
+    static func response(to error: any Error) -> HTTPServer.Answer {
+        (error as? APIError)?.response ?? (error as? APIAccess.Refusal)?.response ?? .error(500, "INTERNAL_ERROR", "\(error)")
+    }
+}
