@@ -91,6 +91,13 @@ export function ranges(values) {
  * @returns {string} Such as "Describe configs" or "Preparing rebalance".
  */
 export function words(text) {
-  const spaced = text.replace(/([a-z])([A-Z])/g, "$1 $2").replaceAll("_", " ").toLowerCase();
-  return spaced.charAt(0).toUpperCase() + spaced.slice(1);
+  return capitalized(text.replace(/([a-z])([A-Z])/g, "$1 $2").replaceAll("_", " ").toLowerCase());
+}
+
+/**
+ * @param {string} text
+ * @returns {string}
+ */
+export function capitalized(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -3,7 +3,7 @@
 
 import { groupUrl } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { compact, count, dateTime, duration, words } from "../lib/format.js";
+import { capitalized, compact, count, dateTime, duration, words } from "../lib/format.js";
 import { load } from "../lib/resource.js";
 import { chartCard } from "../ui/chart.js";
 import { isOpen, opener } from "../ui/dialog.js";
@@ -60,7 +60,7 @@ function memberList(id) {
     columns: [
       ["Client and member id", (member) => [h("span.strong", null, name(member.clientId)), h("p.hint.mono", null, name(member.id))]],
       ["Instance id", (member) => name(member.instanceId)],
-      ["Host", (member) => h("span.mono", null, name(member.host)), "nowrap"],
+      ["Host", (member) => h("span.mono", null, name(member.host.replace(/^\//, ""))), "nowrap"],
       ["Assigned partitions", (member) => assignmentList(member.assignment)],
     ],
     key: (member) => member.id,
@@ -75,7 +75,7 @@ function rebalanceList(rebalances) {
   return h("div.card", null, table("Rebalances", [
     ["Time", (rebalance) => dateTime(rebalance.time), "nowrap"],
     ["Epoch", (rebalance) => rebalance.epoch, "number"],
-    ["Cause", (rebalance) => name(rebalance.cause), "most"],
+    ["Cause", (rebalance) => name(capitalized(rebalance.cause)), "most"],
   ], rebalances, (rebalance) => `${rebalance.epoch}:${rebalance.time}`));
 }
 
@@ -105,7 +105,7 @@ export function groupPage(id) {
       { label: "Time lag", value: duration(group.lagSeconds) },
       { label: "Protocol", value: words(group.type) },
       { label: "Assignor", value: name(group.assignor || null) },
-      { label: "Epoch", value: count(group.epoch) },
+      ...(group.epoch === null ? [] : [{ label: "Epoch", value: count(group.epoch) }]),
     ]),
     lagCharts(group),
     tabs([

@@ -63,7 +63,7 @@ function quorumCard(quorum) {
       ["Role", ({ role }) => (role === "leader" ? badge("Leader", "info") : words(role))],
       ["Lag", (member) => count(member.lag), "number"],
       ["Last fetch", lastFetch, "number"],
-    ], quorum.members, (member) => member.id));
+    ], [...quorum.members].sort((a, b) => a.id - b.id), (member) => member.id));
 }
 
 /**

@@ -66,7 +66,7 @@ function configuration(spec, style) {
     const line = colour(`series-${index + 1}`);
     return {
       label, data, borderColor: line, pointBackgroundColor: line, backgroundColor: `${line}1a`,
-      borderWidth: 1.5, borderJoinStyle: "round", fill: index === 0, spanGaps: spec.gapMs,
+      borderWidth: 1.5, borderJoinStyle: "round", fill: index === 0, spanGaps: spec.gapMs, clip: 4,
       // A point without a neighbour has no line.
       pointRadius: data.map((_, at) => (isJoined(at, at - 1) || isJoined(at, at + 1) ? 0 : 1.5)),
     };

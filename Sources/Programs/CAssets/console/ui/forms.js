@@ -14,20 +14,26 @@ import { button } from "./widgets.js";
 
 export const MAX_INT32 = 2 ** 31 - 1;
 
+// A dialog and the page behind it may use the same label, so each form has its own ids.
+/** @type {WeakMap<Values, number>} */
+const formNumbers = new WeakMap();
+let formCount = 0;
+
 function bound(values, name) {
-  return { value: values[name], oninput: (event) => change(values, { [name]: event.target.value }) };
+  if (!formNumbers.has(values)) formNumbers.set(values, ++formCount);
+  return { id: `form-${formNumbers.get(values)}-${name}`, value: values[name], oninput: (event) => change(values, { [name]: event.target.value }) };
 }
 
 /**
  * @param {string} label
- * @param {VNode} control
+ * @param {VNode} control One of the controls in this file.
  * @param {Content} [hint]
  * @returns {VNode}
  */
 export function field(label, control, hint) {
-  const id = `field-${label.toLowerCase().replace(/\W+/g, "-")}`;
-  const props = { ...control.props, id, "aria-describedby": hint ? `${id}-hint` : null };
-  return h("div.field", { key: id },
+  const { id } = control.props;
+  const props = { ...control.props, "aria-describedby": hint ? `${id}-hint` : null };
+  return h("div.field", { key: label },
     h("label", { for: id }, label),
     { ...control, props },
     hint && h("p.hint", { id: `${id}-hint` }, hint));
