@@ -1,0 +1,654 @@
+"""The web console in Chromium against three brokers, compared with what a Kafka client sees."""
+
+import re
+import time
+import urllib.request
+from contextlib import closing, contextmanager
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import (
+    AclBinding,
+    AclOperation,
+    AclPermissionType,
+    AdminClient,
+    ConfigResource,
+    NewTopic,
+    ResourcePatternType,
+    ResourceType,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialUpsertion,
+)
+from playwright.sync_api import expect
+
+from administration import result
+from broker import ROOT, eventually
+from browser import Console, chromium, segment
+from cluster import Cluster, with_retries
+from coordination import client
+from secured import SecuredCluster, password
+
+ASSETS = ROOT / "Sources/Programs/CAssets/console"
+MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
+HOUR_AGO = int(time.time() - 3600) * 1000
+SECTIONS = ["topics", "groups", "transactions", "brokers", "reassignments", "znodes", "users", "acls", "quotas"]
+# The lowest contrast ratio of any text on the page, by WCAG's formula.
+LOWEST_CONTRAST = """() => {
+    const channels = colour => colour.match(/[\\d.]+/g).map(Number);
+    const linear = value => (value /= 255) <= 0.04045 ? value / 12.92 : ((value + 0.055) / 1.055) ** 2.4;
+    const luminance = ([r, g, b]) => 0.2126 * linear(r) + 0.7152 * linear(g) + 0.0722 * linear(b) + 0.05;
+    const background = element => {
+        const colour = channels(getComputedStyle(element).backgroundColor);
+        return colour[3] === 0 ? background(element.parentElement) : colour;
+    };
+    const hasText = element => [...element.childNodes].some(node => node.data?.trim());
+    return Math.min(...[...document.querySelectorAll("#app *")].filter(hasText).map(element => {
+        const ratio = luminance(channels(getComputedStyle(element).color)) / luminance(background(element));
+        return Math.max(ratio, 1 / ratio);
+    }));
+}"""
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with chromium() as browser:
+        yield browser
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with closing(Cluster(tmp_path_factory.mktemp("console"))) as cluster:
+        yield cluster.start()
+
+
+@pytest.fixture(scope="module")
+def secured(tmp_path_factory):
+    cluster = SecuredCluster(tmp_path_factory.mktemp("secured-console"))
+    try:
+        yield cluster.start()
+    finally:
+        cluster.shut_down()
+
+
+@pytest.fixture
+def new_console(browser):
+    """Any script error, CSP violation or element made from markup fails the test."""
+    consoles = []
+
+    def make(server, **options):
+        consoles.append(Console(browser, server.http, **options))
+        return consoles[-1]
+
+    yield make
+    injected = sum(console.page.locator("b, img[src=x]").count() for console in consoles)
+    for console in consoles:
+        console.context.close()
+    assert [error for console in consoles for error in console.errors] == [] and not injected
+
+
+@pytest.fixture
+def console(new_console, cluster):
+    return new_console(cluster.servers[0])
+
+
+@pytest.fixture
+def admin(cluster):
+    return AdminClient(cluster.client_config())
+
+
+def produce(cluster, topic, records):
+    producer = Producer(cluster.client_config({"enable.idempotence": True}))
+    for record in records:
+        producer.produce(topic, **{"partition": 0} | record)
+    assert producer.flush(30) == 0
+
+
+def topic_config(admin, topic, name):
+    resource = ConfigResource(ResourceType.TOPIC, topic)
+    return admin.describe_configs([resource])[resource].result(30)[name]
+
+
+def open_record(console, offset):
+    console.click(f"Record at partition 0, offset {offset}")
+    return console.region("Value").locator("pre")
+
+
+@contextmanager
+def member(cluster, group, topic, client_id):
+    config = {"group.id": group, "client.id": client_id, "enable.auto.commit": False}
+    with Consumer(cluster.client_config(config)) as consumer:
+        consumer.subscribe([topic])
+        eventually(lambda: (consumer.poll(0.05), consumer.assignment())[1], 30, what="an assignment")
+        yield consumer
+
+
+def test_the_binary_serves_every_file_byte_for_byte(cluster):
+    for file in filter(lambda path: path.is_file(), ASSETS.rglob("*")):
+        path = "" if file.name == "index.html" else f"assets/{file.relative_to(ASSETS)}"
+        with urllib.request.urlopen(f"{cluster.servers[0].http}/{path}", timeout=30) as response:
+            assert response.read() == file.read_bytes(), f"{file} differs: list it in console.c, and build again"
+            assert path or "default-src 'none'" in response.headers["content-security-policy"]
+
+
+# --- overview and brokers ---
+
+
+def test_the_overview_agrees_with_a_client(console, cluster, topic):
+    cluster.create(topic)
+    console.open()
+    console.expect_text("The cluster is healthy")
+    console.expect_text(cluster.id)
+    topics = cluster.topics()
+    partitions = [partition for partitions in topics.values() for partition in partitions]
+    expect(console.figure("Topics")).to_have_text(str(sum(not name.startswith("__") for name in topics)))
+    expect(console.figure("Partitions")).to_have_text(str(len(partitions)))
+    console.expect_rows("Brokers", ["Broker", "Leaders", "Replicas"], [
+        (f"Broker {n}", sum(p.leader == n for p in partitions), sum(n in p.replicas for p in partitions))
+        for n in (1, 2, 3)
+    ])
+    console.expect_rows("Quorum members", ["Node"], [(voter,) for voter in sorted(cluster.voters())])
+
+
+def test_the_charts_show_what_was_produced(console, cluster, topic):
+    cluster.create(topic)
+    console.open()
+    expect(console.page.locator("canvas")).to_have_count(3)
+    cluster.write(topic, {0: [b"x"] * 40, 1: [b"x"] * 40})
+    total = """canvas => Chart.getChart(canvas).data.datasets[0].data.reduce((sum, point) => sum + point.y, 0)"""
+    console.wait(lambda: console.region("Produce rate").locator("canvas").evaluate(total) >= 80)
+
+
+def test_a_build_without_chart_js_says_so(console):
+    console.page.route("**/assets/chart.js", lambda route: route.fulfill(body="", content_type="text/javascript"))
+    console.open()
+    expect(console.region("Throughput")).to_contain_text("This build has no Chart.js")
+
+
+def test_a_broker_page_shows_disks_and_configuration(console, cluster):
+    server = cluster.servers[1]
+    console.open("brokers")
+    console.expect_row("Brokers", {"Broker": "Broker 2", "Address": server.bootstrap})
+    console.follow("Broker 2")
+    console.expect_rows("Disks", ["Log directory"], [(server.log_dirs[0],)])
+    expect(console.page.locator("canvas")).to_have_count(3)
+    console.follow("Configuration")
+    console.fill({"Filter properties": "node.id"})
+    console.expect_row("Configuration", {"Value": "2", "Source": "Properties file"})
+
+
+# --- topics ---
+
+
+def test_a_topic_is_created_altered_and_deleted(console, cluster, admin, topic):
+    console.open("topics")
+    console.click("Create topic")
+    console.click("Add setting")
+    console.fill({"Name": topic, "Partitions": 2, "Replication factor": 4})
+    console.fill({"Setting 1 name": "retention.ms", "Setting 1 value": 7_200_000})
+    console.click("Create topic")
+    expect(console.dialog.get_by_role("alert")).to_contain_text(re.compile("replica", re.IGNORECASE))
+    console.fill({"Replication factor": 2})
+    console.confirm("Create topic")
+    expect(console.page.get_by_role("heading", level=1)).to_have_text(topic)
+    assert [len(partition.replicas) for partition in cluster.topics()[topic]] == [2, 2]
+    eventually(lambda: all(topic in cluster.topics(server) for server in cluster.servers), 30)
+    assert topic_config(admin, topic, "retention.ms").value == "7200000"
+
+    console.click("Add partitions")
+    console.fill({"New partition count": 5})
+    console.confirm("Add partitions")
+    expect(console.figure("Partitions")).to_have_text("5")
+    eventually(lambda: len(cluster.topics()[topic]) == 5, 30)
+
+    console.follow("Configuration")
+    console.click("Edit retention.ms")
+    expect(console.dialog).to_contain_text("deleted permanently")
+    console.fill({"Value": 86_400_000})
+    console.confirm("Save")
+    console.expect_row("Configuration", {"Value": "86400000 (1 d)", "Source": "Topic"})
+    eventually(lambda: topic_config(admin, topic, "retention.ms").value == "86400000", 30)
+    console.click("Edit retention.ms")
+    console.dialog.get_by_label("Restore the default").check()
+    console.confirm("Save")
+    console.expect_text("Restored the default")
+    eventually(lambda: topic_config(admin, topic, "retention.ms").is_default, 30)
+
+    console.click("Delete topic")
+    console.fill({"Type the topic's name to confirm": "another"})
+    expect(console.button("Delete topic")).to_be_disabled()
+    console.page.keyboard.press("Enter")
+    assert topic in cluster.topics()
+    console.fill({"Type the topic's name to confirm": topic})
+    console.confirm("Delete topic")
+    console.expect_text(f"Deleted topic {topic}")
+    eventually(lambda: topic not in cluster.topics(), 30)
+
+
+def test_partitions_and_clients_agree_with_a_client(console, cluster, topic):
+    cluster.create(topic)
+    cluster.write(topic, {0: [b"a"] * 3, 2: [b"b"] * 5})
+    console.open(f"topics/{topic}/partitions")
+    ends = cluster.values(topic)
+    console.expect_rows("Partitions", ["Partition", "Leader", "ISR", "End offset"], [
+        (p.id, f"Broker {p.leader}", ", ".join(map(str, p.isrs)), len(ends[p.id])) for p in cluster.topics()[topic]
+    ])
+    expect(console.figure("Records")).to_have_text("8")
+
+    console.follow("Clients")
+    producer = Producer(cluster.client_config({"client.id": MARKUP}))
+
+    def is_listed():
+        producer.produce(topic, b"x" * 1000)
+        producer.flush(30)
+        return [row["Client id"] for row in console.rows("Clients")][:1] == [MARKUP]
+
+    console.wait(is_listed, "Clients")
+
+
+def test_a_list_keeps_its_filter_and_page_in_the_url(console, admin):
+    names = [f"paged-{index:02}" for index in range(55)]
+    for future in admin.create_topics([NewTopic(name, 1, 1) for name in names]).values():
+        future.result(60)
+    console.open("topics")
+    console.fill({"Filter topics": "paged-"})
+    console.expect_rows("Topics", ["Name"], [(name,) for name in names[:50]])
+    console.click("Next page")
+    console.page.reload()
+    console.expect_rows("Topics", ["Name"], [(name,) for name in names[50:]])
+    console.page.go_back()
+    console.expect_text("1–50 of 55")
+    for future in admin.delete_topics(names).values():
+        future.result(60)
+    console.expect_text("No matches")
+
+
+# --- records ---
+
+
+def test_records_are_found_by_offset_time_and_text(console, cluster, topic):
+    cluster.create(topic)
+    produce(cluster, topic, [{"value": f"value-{n}.", "timestamp": HOUR_AGO + 1000 * n} for n in range(120)])
+
+    def expect_offsets(offsets):
+        console.expect_rows("Records", ["Offset", "Value"], [(n, f"value-{n}.") for n in offsets])
+
+    console.open(f"topics/{topic}")
+    expect_offsets(range(119, 69, -1))
+    console.click("Next page")
+    expect_offsets(range(69, 19, -1))
+    console.click("Previous page")
+    expect_offsets(range(119, 69, -1))
+    console.fill({"Partition": 0, "Start from": "Offset", "Offset": 115})
+    console.click("Read")
+    expect_offsets(range(115, 120))
+    moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(HOUR_AGO // 1000 + 110))
+    console.fill({"Start from": "Time", "Local time": moment.removesuffix(":00")})
+    console.click("Read")
+    expect_offsets(range(110, 120))
+    console.fill({"Start from": "Oldest", "Contains": "value-7"})
+    console.click("Read")
+    console.page.reload()
+    expect_offsets([7, *range(70, 80)])
+
+
+def test_records_are_shown_exactly_and_only_as_text(console, cluster, topic):
+    cluster.create(topic)
+    large = b"x" * 20_000 + b"the end"
+    values = [MARKUP, '{"id":12345678901234567890,"id":1.10,"a":[]}', b"\xff\x00A", "a\u202eb\x07", large]
+    values += ["[" * 100_000 + "]" * 100_000, None]
+    produce(cluster, topic, [{"key": MARKUP, "value": value, "headers": [(MARKUP, MARKUP)]} for value in values])
+    console.open(f"topics/{topic}/records")
+    console.expect_row("Records", {"Offset": "0", "Key": MARKUP, "Value": MARKUP})
+    console.expect_row("Records", {"Offset": "6", "Value": "null"})
+    indented = '{\n  "id": 12345678901234567890,\n  "id": 1.10,\n  "a": []\n}'
+    dump = "00000000  ff 00 41".ljust(60) + "..A"
+    for offset, text in enumerate([MARKUP, indented, dump, "a\\u202Eb\\u0007", large.decode()]):
+        assert open_record(console, offset).text_content() == text
+        console.expect_rows("Headers", ["Name", "Value"], [(MARKUP, MARKUP)])
+        open_record(console, offset)
+    expect(open_record(console, 5)).to_be_visible()
+    console.expect_text("Only the start is shown")
+    console.region("Value").get_by_role("button", name="Hex").click()
+    expect(console.region("Value")).to_contain_text("5b 5b 5b")
+    with console.page.expect_download() as download:
+        console.click("Download value")
+    assert download.value.path().read_text() == values[5]
+
+
+def test_a_produced_record_reaches_a_consumer(console, cluster, topic):
+    cluster.create(topic)
+    console.open(f"topics/{topic}")
+    console.expect_text("No records")
+    console.click("Produce record")
+    console.click("Add header")
+    console.fill({"Key": MARKUP, "Value": "/wA=", "Value format": "Base64", "Partition": 2})
+    console.fill({"Header 1 name": "trace", "Header 1 value": "é"})
+    console.confirm("Produce")
+    console.expect_rows("Records", ["Partition", "Key", "Value"], [(2, MARKUP, "hex ff 00")])
+    (record,) = cluster.read(topic)[2]
+    assert (record.key(), record.value()) == (MARKUP.encode(), b"\xff\x00")
+    assert record.headers() == [("trace", "é".encode())]
+
+
+def test_the_tail_follows_pauses_and_skips(console, cluster, topic):
+    cluster.create(topic)
+    cluster.write(topic, {0: [b"old"]})
+    console.open(f"topics/{topic}")
+    console.click("Live tail")
+    status = console.page.get_by_role("group", name="Tail status")
+    expect(status).to_contain_text("Live")
+    cluster.write(topic, {1: [b"first"]})
+    console.expect_rows("Records", ["Value"], [("first",)])
+    console.click("Pause")
+    cluster.write(topic, {2: [b"second"]})
+    console.expect_rows("Records", ["Value"], [("first",)])
+    console.click("Resume")
+    console.expect_rows("Records", ["Value"], [("second",), ("first",)])
+    console.click("Pause")
+    produce(cluster, topic, [{"value": str(n)} for n in range(1000)])
+    console.click("Resume")
+    expect(status).to_contain_text("skipped")
+    console.expect_row("Records", {"Value": "999"})
+    assert len(console.rows("Records")) <= 100
+
+
+# --- groups ---
+
+
+def test_a_group_shows_members_lag_and_rebalances(console, cluster, topic):
+    group = f"{MARKUP}/%2F#?"
+    cluster.create(topic, [[1, 2, 3]])
+    produce(cluster, topic, [{"value": "x", "timestamp": HOUR_AGO}] * 10)
+    with member(cluster, group, topic, MARKUP) as consumer:
+        with_retries(lambda: consumer.commit(offsets=[TopicPartition(topic, 0, 4)], asynchronous=False))
+        console.open(f"topics/{topic}/groups")
+        console.expect_rows("Consumer groups", ["Group", "State", "Members", "Lag"], [(group, "Stable", 1, 6)])
+        console.follow(group)
+        console.expect_rows("Offsets", ["Consumer", "Committed", "End offset", "Lag"], [(MARKUP, 4, 10, 6)])
+        expect(console.figure("Time lag")).to_contain_text("1 h")
+        expect(console.page.locator("canvas")).to_have_count(2)
+        console.follow("Members")
+        console.expect_rows("Members", ["Client and member id", "Host", "Assigned partitions"], [
+            (MARKUP + consumer.memberid(), "127.0.0.1", f"{topic} 0")
+        ])
+        console.follow("Rebalances")
+        console.wait(lambda: any("join" in row["Cause"].lower() for row in console.rows("Rebalances")), "Rebalances")
+        console.click("Delete group")
+        expect(console.dialog).to_contain_text("Stop its consumers first")
+        expect(console.button("Delete group")).to_be_disabled()
+
+
+@pytest.mark.parametrize("group", ["..", f"a/{MARKUP}%"], ids=["dots", "markup"])
+def test_offsets_are_reset_as_previewed_and_the_group_is_deleted(console, cluster, admin, topic, group):
+    cluster.create(topic, [[1, 2, 3]])
+    cluster.write(topic, {0: [b"x"] * 10})
+    cluster.commit(group, topic, 7)
+    console.open(f"groups/{segment(group)}/offsets")
+    console.click("Reset offsets")
+    console.click("Preview")
+    console.expect_rows("Preview", ["Committed", "New offset", "Effect"], [(7, 0, "Rereads 7")])
+    console.fill({"Reset to": "An offset", "Offset": 9})
+    console.click("Preview")
+    console.expect_rows("Preview", ["New offset", "Effect"], [(9, "Skips 2")])
+    assert cluster.committed(group, topic) == 7
+    console.confirm("Reset offsets")
+    console.expect_rows("Offsets", ["Committed", "Lag"], [(9, 1)])
+    assert cluster.committed(group, topic) == 9
+
+    console.click("Delete group")
+    console.confirm("Delete group")
+    console.expect_text(f"Deleted group {group}")
+    assert group not in [listed.group_id for listed in admin.list_consumer_groups().result(30).valid]
+
+
+# --- transactions, znodes and quotas ---
+
+
+def test_a_transaction_is_open_until_it_commits(console, cluster, topic):
+    cluster.create(topic)
+    producer = Producer(cluster.client_config({"transactional.id": MARKUP}))
+    producer.init_transactions(30)
+    producer.begin_transaction()
+    producer.produce(topic, b"x", partition=1)
+    producer.flush(30)
+    console.open("transactions?open=true")
+    console.expect_row("Transactions", {"Transactional id": MARKUP, "State": "Ongoing", "Partitions": f"{topic} 1"})
+    producer.commit_transaction(30)
+    console.expect_text("No open transactions")
+    console.main.get_by_label("Open only").uncheck()
+    console.expect_row("Transactions", {"Transactional id": MARKUP, "State": "Complete commit"})
+
+
+def test_the_znode_tree_agrees_with_a_client(console, cluster):
+    with client(cluster.servers[0].zookeeper) as zookeeper:
+        zookeeper.create(f"/app/{MARKUP}", MARKUP.encode(), makepath=True, ephemeral=True)
+        console.open("znodes")
+        console.click("Children of /app")
+        console.follow(MARKUP)
+        expect(console.region("Data").locator("pre")).to_have_text(MARKUP)
+        expect(console.figure("Ephemeral owner")).to_contain_text(f"{zookeeper.client_id[0] % 2**64:x}")
+        console.follow("app")
+        console.expect_rows("Children", ["Child", "Size"], [(f"{MARKUP} Ephemeral", f"{len(MARKUP)} B")])
+
+
+def test_quotas_are_listed_and_acls_say_that_they_are_not_enforced(console, cluster):
+    console.open("quotas")
+    console.expect_text("No quotas")
+    cluster.tool("quota", "set", "--user", MARKUP, "--producer-byte-rate", 2**20)
+    console.expect_rows("Quotas", ["Applies to", "Limits"], [(f"User {MARKUP}", "producer_byte_rate 1 MiB/s")])
+    console.open("acls")
+    console.expect_text("ACLs are not enforced")
+
+
+# --- keyboard, themes and states ---
+
+
+def test_a_topic_is_created_and_read_by_keyboard_alone(console, cluster, topic):
+    keyboard = console.page.keyboard
+
+    def activate(target):
+        console.tab_to(target)
+        keyboard.press("Enter")
+
+    console.open()
+    activate(console.page.get_by_role("link", name="Topics", exact=True))
+    activate(console.button("Create topic"))
+    expect(console.dialog).to_be_visible()
+    keyboard.press("Escape")
+    expect(console.main.get_by_role("button", name="Create topic")).to_be_focused()
+    expect(console.page.locator("dialog")).to_have_count(0)
+    keyboard.press("Enter")
+    keyboard.type(f"{topic}\n")
+    expect(console.page.get_by_role("heading", level=1)).to_have_text(topic)
+    activate(console.button("Produce record"))
+    console.tab_to(console.dialog.get_by_label("Value", exact=True))
+    keyboard.type("typed")
+    activate(console.button("Produce"))
+    expect(console.dialog).to_have_count(0)
+    activate(console.button("Record at partition 0, offset 0"))
+    expect(console.region("Value").locator("pre")).to_have_text("typed")
+    assert cluster.values(topic) == {0: [b"typed"]}
+
+
+def test_a_refresh_keeps_focus_typed_text_and_open_rows(console, cluster, topic):
+    cluster.create(topic)
+    cluster.write(topic, {0: [b"kept"]})
+    console.open(f"topics/{topic}")
+    value = open_record(console, 0)
+    console.fill({"Contains": "unfinished"})
+    cluster.write(topic, {1: [b"new"]})
+    expect(console.figure("Records")).to_have_text("2")
+    expect(console.main.get_by_label("Contains")).to_be_focused()
+    expect(console.main.get_by_label("Contains")).to_have_value("unfinished")
+    expect(value).to_have_text("kept")
+
+
+@pytest.mark.parametrize(("system", "other"), [("light", "dark"), ("dark", "light")])
+def test_every_section_is_legible_in_a_narrow_window_and_the_theme_can_change(new_console, cluster, system, other):
+    console = new_console(cluster.servers[2], color_scheme=system, viewport={"width": 800, "height": 700})
+    for section in ["", *SECTIONS]:
+        console.open(section)
+        expect(console.main.locator(".card").first).to_be_visible()
+        expect(console.main.get_by_text("Loading…")).to_have_count(0)
+        assert console.page.evaluate(LOWEST_CONTRAST) >= 4.5, section
+        assert console.page.evaluate("document.documentElement.scrollWidth") <= 800, section
+    expect(console.page.locator("html")).to_have_attribute("data-theme", system)
+    console.click(f"Use the {other} theme")
+    console.page.reload()
+    expect(console.page.locator("html")).to_have_attribute("data-theme", other)
+
+
+def test_a_view_has_loading_error_and_missing_states(console):
+    held = []
+    console.page.route("**/api/v1/users?*", lambda route: held.append(route))
+    console.open("users")
+    expect(console.region("Users")).to_contain_text("Loading…")
+    console.wait(lambda: held)
+    held.pop().fulfill(status=503, json={"error": {"code": "UNAVAILABLE", "message": MARKUP}})
+    console.expect_text(f"Cannot load the data{MARKUP}")
+    with console.page.expect_request("**/api/v1/users?*"):
+        console.click("Try again")
+
+    def has_loaded():
+        while held:
+            held.pop().continue_()
+        return console.main.get_by_text("No SCRAM users").count()
+
+    console.wait(has_loaded)
+    for route in ["nothing", "topics/missing", "brokers/9", f"topics/{segment(MARKUP)}"]:
+        console.open(route)
+        console.page.reload()
+        expect(console.main).to_contain_text(re.compile("Not found|Cannot load"))
+
+
+@pytest.mark.parametrize("flag", ["restricted", "isController"])
+def test_a_listener_that_serves_less_says_why(console, flag):
+    # A listener is restricted only off loopback, where tests do not listen.
+    console.page.route("**/api/v1/session", lambda route: route.fulfill(json=route.fetch().json() | {flag: True}))
+    console.open("topics")
+    if flag == "isController":
+        console.expect_text("Open the console on the HTTP port of a broker")
+    else:
+        console.expect_text("http.api.allow.anonymous=true")
+        expect(console.button("Create topic")).to_be_disabled()
+        expect(console.page.get_by_role("link", name="Znodes")).to_be_disabled()
+
+
+# --- outages and draining ---
+
+
+def test_a_killed_broker_is_reported_until_it_returns(console, new_console, cluster, topic):
+    cluster.create(topic)
+    victim = cluster.servers[2]
+    own = new_console(victim)
+    for one in (console, own):
+        one.open()
+        one.expect_text("The cluster is healthy")
+    try:
+        victim.pause()
+        own.expect_text("Broker 3 does not respond")
+        own.expect_text("stale since")
+        victim.kill()
+        expect(console.figure("Brokers up")).to_have_text("2 of 3")
+        expect(console.region("Health").get_by_role("listitem").first).to_be_visible()
+        cluster.wait_in_sync()
+        console.open(f"topics/{topic}/partitions")
+        partitions = cluster.topics()[topic]
+        console.expect_rows("Partitions", ["ISR"], [(", ".join(map(str, p.isrs)),) for p in partitions])
+        console.expect_text("3 under-replicated")
+    finally:
+        victim.kill()
+        cluster.start()
+    cluster.wait_in_sync()
+    own.expect_text("The cluster is healthy")
+
+
+def test_a_broker_is_cordoned_and_drained_as_planned(new_console, new_cluster):
+    # The shared cluster has topics with a replica on every broker, which cannot move.
+    cluster = new_cluster().start()
+    cluster.create("moved", [[1, 2]])
+    cluster.write("moved", {0: [b"x"] * 10})
+    console = new_console(cluster.servers[0])
+    console.open("brokers/2")
+    console.click("Cordon")
+    console.click("Uncordon")
+    expect(console.button("Cordon")).to_be_visible()
+    console.click("Drain")
+    console.expect_rows("Planned moves", ["Topic", "New replicas"], [("moved", "1, 3")])
+    assert cluster.topics()["moved"][0].replicas == [1, 2]
+    console.confirm("Drain broker")
+    console.expect_text("started 1 reassignment")
+    eventually(lambda: cluster.topics()["moved"][0].replicas == [1, 3], 30)
+    console.expect_text("No reassignments in progress")
+
+    # A move to a stopped broker stays in progress.
+    console.open("brokers/2")
+    console.click("Uncordon")
+    expect(console.button("Cordon")).to_be_visible()
+    cluster.servers[1].kill()
+    cluster.tool("topic", "reassign", "moved", "--partition", 0, "--replicas", "1,2")
+    console.open("reassignments")
+    console.expect_rows("Reassignments", ["Topic", "Partition"], [("moved", 0)])
+    console.expect_text("2 adding")
+    console.expect_text("3 removing")
+
+
+# --- authentication ---
+
+
+def test_a_login_returns_to_the_requested_page_and_can_end(new_console, secured):
+    admin = AdminClient(secured.client_config())
+    credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096)
+    result(admin.alter_user_scram_credentials([UserScramCredentialUpsertion(MARKUP, credential, b"secret")]))
+    resource = (ResourceType.GROUP, MARKUP, ResourcePatternType.PREFIXED)
+    result(admin.create_acls([AclBinding(*resource, f"User:{MARKUP}", "*", AclOperation.READ, AclPermissionType.DENY)]))
+
+    console = new_console(secured.servers[0])
+    console.open("users?search=img")
+    console.log_in("admin", "wrong")
+    expect(console.main.get_by_role("alert")).to_be_visible()
+    console.log_in("admin", password("admin"))
+    console.expect_rows("Users", ["Name", "Credentials"], [(MARKUP, "SCRAM-SHA-256 4,096 iterations")])
+    console.open("acls")
+    console.page.reload()
+    acl = {"Principal": f"User:{MARKUP}", "Permission": "Deny", "Resource name": MARKUP, "Pattern": "Prefixed"}
+    console.expect_row("ACLs", acl)
+
+    token = console.page.evaluate("Object.values(localStorage)[0]")
+    headers = {"Authorization": f"Bearer {token}", "X-Requested-With": "needletail-console"}
+    assert console.context.request.delete(f"{console.url}/api/v1/session", headers=headers).ok
+    console.expect_text("Your session has ended")
+    console.click("OAuth token")
+    console.fill({"Access token": secured.provider.keys[0].token("admin")})
+    console.click("Log in")
+    console.expect_row("ACLs", acl)
+    console.click("Log out")
+    expect(console.button("Log in")).to_be_visible()
+    assert console.page.evaluate("localStorage.length") == 0 and console.route == "acls"
+
+
+def test_a_limited_user_can_use_the_permitted_topics(new_console, secured):
+    for name in ("allowed", "hidden"):
+        secured.create(name)
+    secured.write("allowed", {0: [b"visible"]})
+    resource = (ResourceType.TOPIC, "allowed", ResourcePatternType.LITERAL)
+    binding = AclBinding(*resource, "User:alice", "*", AclOperation.READ, AclPermissionType.ALLOW)
+    admin = AdminClient(secured.client_config())
+    result(admin.create_acls([binding]))
+
+    console = new_console(secured.servers[1])
+    console.open()
+    console.log_in("alice", password("alice"))
+    console.expect_text("Permission denied")
+    console.follow("Go to your topics")
+    console.expect_rows("Topics", ["Name", "Records", "Size"], [("allowed", 1, "–")])
+    console.follow("allowed")
+    console.expect_rows("Records", ["Value"], [("visible",)])
+    console.click("Produce record")
+    console.click("Produce")
+    expect(console.dialog.get_by_role("alert")).to_be_visible()
+    console.click("Cancel")
+    console.follow("Configuration")
+    console.expect_text("Permission denied")
+    assert secured.values("allowed") == {0: [b"visible"], 1: [], 2: []}
