@@ -16,6 +16,8 @@ x-environment: &environment
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:PLAINTEXT
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
   KAFKA_HTTP_LISTENER: ":8080"
+  # The console is published on loopback only. Remove this before you publish its port to a network.
+  KAFKA_HTTP_API_ALLOW_ANONYMOUS: "true"
   KAFKA_LOG_DIRS: /var/lib/kafka/data
   KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
   KAFKA_MIN_INSYNC_REPLICAS: "2"

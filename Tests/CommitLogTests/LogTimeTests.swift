@@ -37,6 +37,10 @@ struct LogTimeTests {
             #expect(found?.offset.value == expected?.offset, "seed \(seed), time \(target), bound \(bound)")
             #expect(found?.timestamp.milliseconds == expected?.time)
         }
+        for record in records {
+            var lookUp = log.reader.recordLookUp(from: Offset(record.offset), bound: log.endOffset)
+            #expect(try lookUp.finish()?.timestamp.milliseconds == record.time)
+        }
         let newest = records.map(\.time).max()!
         let found = try #require(try log.maxTimestamp())
         #expect(found.timestamp.milliseconds == newest)

@@ -74,7 +74,7 @@ import Vocabulary
         let now = SystemClock.instant()
         let stalled = ReadinessReport(
             first.broker, phase: .ready, loopsRanAt: now.adding(milliseconds: -3000), now: now)
-        #expect(stalled.response.body.contains("\"stalled\""))
+        #expect(String(decoding: stalled.response.body, as: UTF8.self).contains("\"stalled\""))
         #expect(!ReadinessReport(first.broker, phase: .stopping, loopsRanAt: now, now: now).isReady)
 
         second.stop(graceMs: 100)

@@ -169,3 +169,11 @@ def test_changes_need_a_user_where_metrics_are_open(tmp_path, properties, status
         assert request(server, SNAPSHOT, basic("guest")).status == status
     finally:
         server.kill()
+
+
+@pytest.mark.parametrize("kind", ["password", "token", "certificate"])
+def test_the_api_accepts_every_kind_of_credential(port, kind):
+    credentials = {"password": (basic("viewer"), None), "token": (f"Bearer {port.key.token('viewer')}", None)}
+    credential = credentials.get(kind, (None, "viewer"))
+    assert json.loads(port.request("/api/v1/session", *credential).text)["principal"] == "User:viewer"
+    assert [port.request("/api/v1/cluster", *given).status for given in (credential, ())] == [200, 401]

@@ -1,8 +1,9 @@
 # shellcheck shell=bash disable=SC2154
 # The licence notices of the code that is linked into the binary. Sourced by build.
 
-# The Debian packages with the archives of static-link.cfg.
-static_packages=(liblz4-dev libzstd-dev libsnappy-dev zlib1g-dev libre2-dev libjansson-dev libevent-dev libstdc++-12-dev)
+# The Debian packages with the archives of static-link.cfg, and the console's chart library.
+static_packages=(liblz4-dev libzstd-dev libsnappy-dev zlib1g-dev libre2-dev libjansson-dev libevent-dev libstdc++-12-dev
+    libjs-chart.js)
 
 print_notice() {  # TITLE FILE...
     printf '\n\n==== %s ====\n\n' "$1"

@@ -17,11 +17,15 @@ extension DescribeClusterResponse.Statistics {
         let (metrics, now) = (loop.broker.metrics, loop.turn.now)
         timeMs = now.timestamp.milliseconds
         logBytes = metrics.control.logBytes
-        connections = metrics.byLoop.reduce(0) { $0 + Int64(clamping: $1.counters.connectionsOpened) - Int64(clamping: $1.counters.connectionsClosed) }
+        connections = metrics.byLoop.reduce(0) {
+            $0 + Int64(clamping: $1.counters.connectionsOpened)
+                - Int64(clamping: $1.counters.connectionsClosed)
+        }
         lowDirectories = loop.broker.disks.filter { $0.standing == .throttled }.map(\.disk.name)
         fullDirectories = loop.broker.disks.filter { $0.standing == .full }.map(\.disk.name)
         if request.trafficSeconds > 0 {
-            traffic = metrics.history.samples(ofLast: Int(request.trafficSeconds), now: now.timestamp).map { second, sample in
+            traffic = metrics.history.samples(ofLast: Int(request.trafficSeconds), now: now.timestamp).map {
+                second, sample in
                 var entry = DescribeClusterResponse.TrafficSample()
                 (entry.second, entry.latencyCounts) = (second, sample.latency.counts)
                 (entry.producedBytes, entry.producedRecords) = (sample.producedBytes, sample.producedRecords)
@@ -30,10 +34,12 @@ extension DescribeClusterResponse.Statistics {
             }
         }
         guard let topic = loop.topology.image.topicIDs[request.clientsOfTopic.exact] else { return }
-        clients = metrics.topicClients.rates(on: topic, now: now.instant).prefix(Self.clientsMax).map { rates in
+        clients = metrics.topicClients.rates(on: topic, now: now.instant).prefix(Self.clientsMax).map {
+            rates in
             var entry = DescribeClusterResponse.ClientRates()
             (entry.clientId, entry.host) = (rates.client.id.text, rates.client.address)
-            entry.principal = String(decoding: rates.client.principal.name.text.utf8.prefix(1024), as: UTF8.self)
+            entry.principal = String(
+                decoding: rates.client.principal.name.text.utf8.prefix(1024), as: UTF8.self)
             (entry.producedBytesPerSecond, entry.fetchedBytesPerSecond) = (rates.produced, rates.fetched)
             return entry
         }

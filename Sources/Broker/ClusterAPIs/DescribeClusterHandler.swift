@@ -16,7 +16,9 @@ package final class DescribeClusterHandler: APIHandler {
     }
 
     @_optimize(none)
-    package static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<DescribeClusterRequest> {
+    package static func route(_ request: DescribeClusterRequest, with router: Router) -> Route<
+        DescribeClusterRequest
+    > {
         guard request.includeStatistics else { return Route(to: .here) }
         return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
     }

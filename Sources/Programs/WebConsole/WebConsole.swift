@@ -20,7 +20,9 @@ package final class WebConsole: Sendable {
     package static func routes(for host: ConsoleHost) -> HTTPServer.Respond {
         let console = WebConsole(host)
         return { request, respond in
-            if let refusal = host.originGuard.refusal(of: request, isPage: !request.isForAPI) { return respond(refusal) }
+            if let refusal = host.originGuard.refusal(of: request, isPage: !request.isForAPI) {
+                return respond(refusal)
+            }
             guard request.isForAPI else { return respond(ConsoleFiles.response(to: request)) }
             console.start(request) { response in
                 var response = response
@@ -30,7 +32,9 @@ package final class WebConsole: Sendable {
         }
     }
 
-    private func start(_ request: HTTPServer.Request, _ respond: @escaping @Sendable (HTTPServer.Answer) -> Void) {
+    private func start(
+        _ request: HTTPServer.Request, _ respond: @escaping @Sendable (HTTPServer.Answer) -> Void
+    ) {
         do {
             let operation = try APIDocument.shared.operation(method: request.method, path: request.path)
             let caller = try admit(request, to: operation)
@@ -38,16 +42,21 @@ package final class WebConsole: Sendable {
             try slots.take()
             HostThread("http-api") { [self] in
                 defer { slots.release() }
-                do { try run(operation, request, caller, respond) } catch { respond(Self.response(to: error)) }
+                do { try run(operation, request, caller, respond) } catch {
+                    respond(Self.response(to: error))
+                }
             }.detach()
         } catch {
             respond(Self.response(to: error))
         }
     }
 
-    private func admit(_ request: HTTPServer.Request, to operation: APIDocument.Operation) throws -> APIAccess.Caller {
+    private func admit(_ request: HTTPServer.Request, to operation: APIDocument.Operation) throws
+        -> APIAccess.Caller
+    {
         if operation.access == "public" {
-            return operation.id == "getSession" ? try host.access.identify(request) : host.access.anonymous(at: request.peer)
+            return operation.id == "getSession"
+                ? try host.access.identify(request) : host.access.anonymous(at: request.peer)
         }
         let caller = try host.access.identify(request)
         if caller.needsLogin { throw APIAccess.Refusal(response: host.access.demandLogin(request)) }
@@ -57,8 +66,13 @@ package final class WebConsole: Sendable {
                 "Without authentication, this is served only if http.listener is a loopback address. "
                     + "Set up authentication, or set http.api.allow.anonymous=true.")
         }
-        if host.broker.config.isControllerOnly { throw APIError(404, "CONTROLLER_NODE", "This node is only a controller. Use a broker's HTTP port.") }
-        guard host.isServing() else { throw APIError(503, "NOT_READY", "The broker is starting or stopping. GET /ready has the reason.") }
+        if host.broker.config.isControllerOnly {
+            throw APIError(
+                404, "CONTROLLER_NODE", "This node is only a controller. Use a broker's HTTP port.")
+        }
+        guard host.isServing() else {
+            throw APIError(503, "NOT_READY", "The broker is starting or stopping. GET /ready has the reason.")
+        }
         return caller
     }
 
@@ -88,14 +102,16 @@ package final class WebConsole: Sendable {
 
     private func handle(_ operation: String, _ call: APICall) throws -> HTTPServer.Answer {
         switch operation {
-        case "getDocument": HTTPServer.Answer(status: 200, contentType: "application/json", bytes: APIDocument.shared.bytes)
+        case "getDocument":
+            HTTPServer.Answer(status: 200, contentType: "application/json", bytes: APIDocument.shared.bytes)
         case "getSession": .json(session(call))
         case "logIn": .json(try logIn(call), status: 201)
         case "logOut": logOut(call)
         case "getCluster": .json(try ClusterReport(call).json)
         case "getTraffic": .json(try TrafficEndpoints(call: call).history())
         case "listTopicClients": .json(try TrafficEndpoints(call: call).clients())
-        case "listBrokerConfigs": .json(try ConfigEndpoints(call: call).list(ofBroker: try BrokerEndpoints(call).id))
+        case "listBrokerConfigs":
+            .json(try ConfigEndpoints(call: call).list(ofBroker: try BrokerEndpoints(call).id))
         case "drainBroker": .json(try BrokerEndpoints(call).drain())
         case "cordonBroker", "uncordonBroker": try BrokerEndpoints(call).cordon(operation == "cordonBroker")
         case "listReassignments": .json(try ReassignmentList(call: call).json())
@@ -134,17 +150,24 @@ package final class WebConsole: Sendable {
 
     private func session(_ call: APICall) -> JSON {
         [
-            "principal": .of(call.caller.principal?.name.text), "loginRequired": .bool(call.caller.needsLogin),
-            "restricted": .bool(call.caller.isRestricted), "methods": .array(host.access.loginMethods.map(JSON.string)),
-            "nodeId": .of(host.broker.config.nodeID.value), "isController": .bool(host.broker.config.isControllerOnly),
+            "principal": .of(call.caller.principal?.name.text),
+            "loginRequired": .bool(call.caller.needsLogin),
+            "restricted": .bool(call.caller.isRestricted),
+            "methods": .array(host.access.loginMethods.map(JSON.string)),
+            "nodeId": .of(host.broker.config.nodeID.value),
+            "isController": .bool(host.broker.config.isControllerOnly),
             "version": .string(String(cString: nt_release_number())),
         ]
     }
 
     private func logIn(_ call: APICall) throws -> JSON {
         let user = call.body["username"]?.string ?? ""
-        let session = try host.access.logIn(user: user, password: call.body["password"]?.string ?? "", call.request)
-        return ["token": .string(session.token), "principal": .string("User:" + user), "expiresAt": .int(session.expiresAt)]
+        let session = try host.access.logIn(
+            user: user, password: call.body["password"]?.string ?? "", call.request)
+        return [
+            "token": .string(session.token), "principal": .string("User:" + user),
+            "expiresAt": .int(session.expiresAt),
+        ]
     }
 
     private func logOut(_ call: APICall) -> HTTPServer.Answer {
@@ -153,6 +176,7 @@ package final class WebConsole: Sendable {
     }
 
     static func response(to error: any Error) -> HTTPServer.Answer {
-        (error as? APIError)?.response ?? (error as? APIAccess.Refusal)?.response ?? .error(500, "INTERNAL_ERROR", "\(error)")
+        (error as? APIError)?.response ?? (error as? APIAccess.Refusal)?.response
+            ?? .error(500, "INTERNAL_ERROR", "\(error)")
     }
 }

@@ -24,7 +24,9 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
     let starter = HostThread("starter") {
         do throws(SettingsProblems) {
-            let node = try Node(try readSettings(properties, logger), logger: logger, mayMove: mayMove, console: WebConsole.routes)
+            let node = try Node(
+                try readSettings(properties, logger), logger: logger, mayMove: mayMove,
+                console: WebConsole.routes)
             threshold.attach(to: node.broker.rootLogger)
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }

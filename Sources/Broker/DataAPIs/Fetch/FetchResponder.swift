@@ -75,6 +75,11 @@ final class FetchResponder {
         if wait.set.follower != nil { return loop.traffic(of: partition).addReplicated(bytes) }
         loop.traffic(of: partition).addFetched(bytes)
         loop.traffic(of: wait.context, on: wait.connection).addFetched(bytes)
+        // A coordinator that measures lag is not a consumer.
+        if wait.context.origin.kind == .peer {
+            guard case .forwarded = wait.context.origin.proof else { return }
+        }
+        loop.countConsumed(bytes: bytes)
         loop.traffic(of: wait.context, on: wait.connection, in: partition)?.addFetched(bytes)
     }
 

@@ -60,7 +60,8 @@ final class PartitionReader {
         var read = partition.read(
             from: entry.fetchOffset, maxBytes: maxBytes, minOneBatch: minOneBatch, isolation: wait.isolation,
             currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.lastFetchedEpoch,
-            followerWillDo: wait.version >= 11 && wait.set.follower == nil)
+            // An HTTP client expects to read what it has just written, and a follower's high watermark lags.
+            followerWillDo: wait.version >= 11 && wait.set.follower == nil && !wait.context.origin.isHTTP)
         if !wait.rackID.isEmpty, read.error == .none, let replica = preferredReplica(of: partition, for: wait)
         {
             (read.preferredReplica, read.slice, read.lookUp) = (replica, nil, nil)

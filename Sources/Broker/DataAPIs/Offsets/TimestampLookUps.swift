@@ -27,9 +27,9 @@ final class TimestampLookUps: Work, @unchecked Sendable {
         var result = response.topics[topic].partitions[partition]
         do throws(LogError) {
             guard case .found(let found) = try items[items.count - 1].lookUp.step() else { return true }
-            if let found, result.offset >= 0 {
-                // The result already has the end offset.
-                result.timestamp = found.timestamp.milliseconds
+            if result.offset >= 0 {
+                // The result already has the end offset. The maximum means that only transaction markers follow.
+                result.timestamp = found?.timestamp.milliseconds ?? .max
             } else if let found {
                 (result.offset, result.timestamp) = (found.offset.value, found.timestamp.milliseconds)
                 if version >= 4 { result.leaderEpoch = found.leaderEpoch.value }

@@ -74,7 +74,8 @@ final class ProduceAppender {
             loop.counters.produceBytes += UInt64(item.bytes.count)
             loop.traffic(of: partition).addProduced(item.bytes.count)
             loop.traffic(of: pending.context, on: pending.connection).addProduced(item.bytes.count)
-            loop.traffic(of: pending.context, on: pending.connection, in: partition)?.addProduced(item.bytes.count)
+            loop.traffic(of: pending.context, on: pending.connection, in: partition)?.addProduced(
+                item.bytes.count)
             loop.counters.produceRecords += UInt64(max(0, item.header.recordCount))
         case .duplicate(let base, let time):
             pending.results[result].baseOffset = base

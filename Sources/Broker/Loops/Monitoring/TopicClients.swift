@@ -89,14 +89,18 @@ package final class TopicClients: Sendable {
 
     private func counters(of client: Client, on topic: TopicID, now: Instant) -> TrafficCounters? {
         state.withLock { state in
-            if state.count == Self.entriesMax, now >= state.nextSweep { Self.removeIdle(from: &state, now: now) }
+            if state.count == Self.entriesMax, now >= state.nextSweep {
+                Self.removeIdle(from: &state, now: now)
+            }
             let known = state.entries[topic]?[client]
             if known == nil {
                 guard state.count < Self.entriesMax else { return nil }
                 state.count += 1
             }
             let start: Mark = (now, TrafficCounters.Totals())
-            var entry = known.flatMap { $0.isIdle(at: now) ? nil : $0 } ?? Entry(older: start, newer: start, leasedAt: now)
+            var entry =
+                known.flatMap { $0.isIdle(at: now) ? nil : $0 }
+                ?? Entry(older: start, newer: start, leasedAt: now)
             if now >= entry.newer.at.adding(milliseconds: Self.leaseMs) {
                 (entry.older, entry.newer) = (entry.newer, (now, entry.counters.totals))
             }
@@ -108,7 +112,9 @@ package final class TopicClients: Sendable {
 
     private static func removeIdle(from state: inout State, now: Instant) {
         state.nextSweep = now.adding(milliseconds: leaseMs)
-        state.entries = state.entries.mapValues { $0.filter { !$0.value.isIdle(at: now) } }.filter { !$0.value.isEmpty }
+        state.entries = state.entries.mapValues { $0.filter { !$0.value.isIdle(at: now) } }.filter {
+            !$0.value.isEmpty
+        }
         state.count = state.entries.values.reduce(0) { $0 + $1.count }
     }
 }

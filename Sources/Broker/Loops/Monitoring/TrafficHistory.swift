@@ -62,7 +62,8 @@ package final class TrafficHistory: Sendable {
     private func add(_ sample: Sample, to second: Int64) {
         if sample == Sample() { return }
         slots.withLock { slots in
-            var merged = slots[second % Self.slotCount].flatMap { $0.second == second ? $0.sample : nil } ?? Sample()
+            var merged =
+                slots[second % Self.slotCount].flatMap { $0.second == second ? $0.sample : nil } ?? Sample()
             merged.merge(sample)
             slots[second % Self.slotCount] = (second, merged)
         }

@@ -17,6 +17,8 @@ struct CounterReports {
 
     mutating func noteAnswered(_ apiKey: Int16, receivedAt: Instant) { answered.append((apiKey, receivedAt)) }
 
+    mutating func noteConsumed(bytes: Int) { traffic.recordFetch(bytes: bytes) }
+
     /// The host has handed the answers to their sockets, and it is later now.
     mutating func countAnswered(in counters: inout LoopCounters, now: Instant) {
         if answered.isEmpty { return }

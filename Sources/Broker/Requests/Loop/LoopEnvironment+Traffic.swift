@@ -14,9 +14,15 @@ extension LoopEnvironment {
             of: context.clientID ?? "", in: broker.metrics.clientTraffic, now: now)
     }
 
-    package func traffic(of context: RequestContext, on connection: BrokerConnection, in partition: Partition) -> TrafficCounters? {
-        connection.client.topicTraffic.counters(of: partition.topicID, in: broker.metrics.topicClients, now: now) {
-            TopicClients.Client(id: context.clientID ?? "", principal: context.origin.principal, address: context.origin.address)
+    package func traffic(of context: RequestContext, on connection: BrokerConnection, in partition: Partition)
+        -> TrafficCounters?
+    {
+        connection.client.topicTraffic.counters(
+            of: partition.topicID, in: broker.metrics.topicClients, now: now
+        ) {
+            TopicClients.Client(
+                id: context.clientID ?? "", principal: context.origin.principal,
+                address: context.origin.address)
         }
     }
 }

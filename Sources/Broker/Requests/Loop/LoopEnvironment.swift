@@ -79,6 +79,8 @@ package final class LoopEnvironment {
         if !errors.entries.isEmpty { counters.add(errors, of: context.apiKey) }
     }
 
+    package func countConsumed(bytes: Int) { reports.noteConsumed(bytes: bytes) }
+
     @inline(never)
     package func post(_ mail: Mail) { turn.emit(.post(mail)) }
 

@@ -7,22 +7,25 @@ struct TrafficRecorder {
     private static let durationMaxMs: Int64 = 400
 
     private var latency: LatencyHistogram = LatencyHistogram()
-    private var reported: (producedBytes: UInt64, producedRecords: UInt64, fetchedBytes: UInt64) = (0, 0, 0)
+    private var reported: (producedBytes: UInt64, producedRecords: UInt64) = (0, 0)
+    private var fetchedBytes: Int64 = 0
     private var reportedAt: Instant
 
     init(now: Instant) { reportedAt = now }
 
     mutating func recordProduce(nanoseconds: Int64) { latency.record(nanoseconds: nanoseconds) }
 
+    mutating func recordFetch(bytes: Int) { fetchedBytes += Int64(bytes) }
+
     mutating func report(_ counters: LoopCounters, to history: TrafficHistory, now: Moment) {
         var sample = TrafficHistory.Sample()
         sample.producedBytes = Int64(clamping: counters.produceBytes - reported.producedBytes)
         sample.producedRecords = Int64(clamping: counters.produceRecords - reported.producedRecords)
-        sample.fetchedBytes = Int64(clamping: counters.fetchBytes - reported.fetchedBytes)
+        swap(&sample.fetchedBytes, &fetchedBytes)
         swap(&sample.latency, &latency)
         let durationMs = min(Self.durationMaxMs, (now.instant - reportedAt) / 1_000_000)
         history.add(sample, endingAt: now.timestamp, durationMs: durationMs)
-        reported = (counters.produceBytes, counters.produceRecords, counters.fetchBytes)
+        reported = (counters.produceBytes, counters.produceRecords)
         reportedAt = now.instant
     }
 }

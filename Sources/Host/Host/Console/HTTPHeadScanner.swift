@@ -70,7 +70,9 @@ package struct HTTPHeadScanner {
         let name = "content-length:".utf8
         guard line.prefix(name.count).map({ $0 | 0x20 }).elementsEqual(name) else { return }
         let digits = line.dropFirst(name.count).filter { $0 != UInt8(ascii: " ") && $0 != UInt8(ascii: "\t") }
-        guard !digits.isEmpty, digits.allSatisfy((UInt8(ascii: "0")...UInt8(ascii: "9")).contains) else { return }
+        guard !digits.isEmpty, digits.allSatisfy((UInt8(ascii: "0")...UInt8(ascii: "9")).contains) else {
+            return
+        }
         contentLength = Int(String(decoding: digits, as: UTF8.self)) ?? .max
     }
 

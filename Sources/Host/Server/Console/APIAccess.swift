@@ -36,17 +36,22 @@ package final class APIAccess: Sendable {
     private let allowsAnonymous: Bool
 
     init(
-        _ broker: Broker, _ authenticator: HTTPAuthenticator, _ policy: ClientListenerPolicy, _ audit: HTTPAudit,
+        _ broker: Broker, _ authenticator: HTTPAuthenticator, _ policy: ClientListenerPolicy,
+        _ audit: HTTPAudit,
         isOnLoopback: Bool
     ) {
         (self.broker, self.authenticator, self.policy, self.audit) = (broker, authenticator, policy, audit)
         self.isOnLoopback = isOnLoopback
-        allowsAnonymous = ConfigDefinition.trimmed(broker.config.properties["http.api.allow.anonymous"] ?? "").lowercased() == "true"
+        allowsAnonymous =
+            ConfigDefinition.trimmed(broker.config.properties["http.api.allow.anonymous"] ?? "").lowercased()
+            == "true"
     }
 
     package var loginMethods: [String] {
-        let acceptsCertificates = policy.authenticates(HTTPAuthenticator.listenerName, clientAuth: ["required", "requested"])
-        return (authenticator.acceptsPasswords ? ["password"] : []) + (authenticator.acceptsTokens ? ["token"] : [])
+        let acceptsCertificates = policy.authenticates(
+            HTTPAuthenticator.listenerName, clientAuth: ["required", "requested"])
+        return (authenticator.acceptsPasswords ? ["password"] : [])
+            + (authenticator.acceptsTokens ? ["token"] : [])
             + (acceptsCertificates ? ["certificate"] : [])
     }
 
@@ -78,10 +83,16 @@ package final class APIAccess: Sendable {
         return unauthorized("AUTHENTICATION_REQUIRED", "Credentials are required. \(remedy)", request)
     }
 
-    package func logIn(user: String, password: String, _ request: HTTPServer.Request) throws(Refusal) -> (token: String, expiresAt: Int64) {
+    package func logIn(user: String, password: String, _ request: HTTPServer.Request) throws(Refusal) -> (
+        token: String, expiresAt: Int64
+    ) {
         let image = image
-        _ = try principal(authenticator.check(user: user, password: password, from: request.peer, image: image), request)
-        return (authenticator.beginSession(user: user, image: image), SystemClock.timestamp().milliseconds + HTTPSessions.lifetimeMs)
+        _ = try principal(
+            authenticator.check(user: user, password: password, from: request.peer, image: image), request)
+        return (
+            authenticator.beginSession(user: user, image: image),
+            SystemClock.timestamp().milliseconds + HTTPSessions.lifetimeMs
+        )
     }
 
     package func logOut(_ request: HTTPServer.Request) { authenticator.endSession(of: request) }
@@ -99,9 +110,13 @@ package final class APIAccess: Sendable {
         return !isPortClosed || caller.principal.flatMap { broker.config.authorizer?.isSuperUser($0) } == true
     }
 
-    private var image: ClusterImage { broker.startupSecurity.image(insteadOf: broker.topology.current().image) }
+    private var image: ClusterImage {
+        broker.startupSecurity.image(insteadOf: broker.topology.current().image)
+    }
 
-    private func principal(_ outcome: HTTPAuthenticator.Outcome, _ request: HTTPServer.Request) throws(Refusal) -> Principal? {
+    private func principal(_ outcome: HTTPAuthenticator.Outcome, _ request: HTTPServer.Request)
+        throws(Refusal) -> Principal?
+    {
         switch outcome {
         case .anonymous: return nil
         case .authenticated(let principal): return principal
@@ -109,19 +124,25 @@ package final class APIAccess: Sendable {
             audit.logFailure(failure, scheme: scheme, request)
             throw Refusal(
                 response: unauthorized(
-                    "AUTHENTICATION_FAILED", "The credentials are wrong or have expired. The broker's log has the reason.", request))
+                    "AUTHENTICATION_FAILED",
+                    "The credentials are wrong or have expired. The broker's log has the reason.", request))
         case .throttled:
             audit.logFailure(SASLFailure(reason: "Too many password checks."), scheme: "Basic", request)
-            var response = HTTPServer.Answer.error(429, "TOO_MANY_LOGINS", "Too many password checks. Retry in a second.")
+            var response = HTTPServer.Answer.error(
+                429, "TOO_MANY_LOGINS", "Too many password checks. Retry in a second.")
             response.headers.append(("retry-after", "1"))
             throw Refusal(response: response)
         }
     }
 
     /// A Basic challenge would make the browser open its own login dialog over the console.
-    private func unauthorized(_ code: String, _ message: String, _ request: HTTPServer.Request) -> HTTPServer.Answer {
+    private func unauthorized(_ code: String, _ message: String, _ request: HTTPServer.Request)
+        -> HTTPServer.Answer
+    {
         var response = HTTPServer.Answer.error(401, code, message)
-        let challenges = request.headers["x-requested-with"].isEmpty ? authenticator.challenges : [HTTPAuthenticator.bearerChallenge]
+        let challenges =
+            request.headers["x-requested-with"].isEmpty
+            ? authenticator.challenges : [HTTPAuthenticator.bearerChallenge]
         response.headers += challenges.map { ("www-authenticate", $0) }
         return response
     }

@@ -15,11 +15,14 @@ struct ClientListenerPolicy: Sendable {
 
     /// There is an authorizer, or some listener asks for credentials.
     var identifiesClients: Bool {
-        broker.config.authorizer != nil || listeners.contains { authenticates($0, clientAuth: ["required", "requested"]) }
+        broker.config.authorizer != nil
+            || listeners.contains { authenticates($0, clientAuth: ["required", "requested"]) }
     }
 
     var refusesAnonymousClients: Bool {
-        listeners.allSatisfy { !broker.config.security[$0].allowsPlaintext && authenticates($0, clientAuth: ["required"]) }
+        listeners.allSatisfy {
+            !broker.config.security[$0].allowsPlaintext && authenticates($0, clientAuth: ["required"])
+        }
     }
 
     func authenticates(_ listener: String, clientAuth modes: [String]) -> Bool {
@@ -28,7 +31,9 @@ struct ClientListenerPolicy: Sendable {
         // The setting can change at run time.
         let current = ListenerWatcher.properties(of: broker.config, in: broker.topology.current().image)
         return [current, { broker.config.properties[$0] }].contains { property in
-            let mode = property(TLSListenerSettings.prefix(of: listener) + "ssl.client.auth") ?? property("ssl.client.auth")
+            let mode =
+                property(TLSListenerSettings.prefix(of: listener) + "ssl.client.auth")
+                ?? property("ssl.client.auth")
             return modes.contains(ConfigDefinition.trimmed(mode ?? "").lowercased())
         }
     }

@@ -22,7 +22,10 @@ final class HTTPAccess: Sendable {
     private let audit: HTTPAudit
     private let hasPublicMetrics: Bool
 
-    init(_ broker: Broker, _ authenticator: HTTPAuthenticator, _ policy: ClientListenerPolicy, _ audit: HTTPAudit) {
+    init(
+        _ broker: Broker, _ authenticator: HTTPAuthenticator, _ policy: ClientListenerPolicy,
+        _ audit: HTTPAudit
+    ) {
         (self.broker, self.authenticator, self.policy, self.audit) = (broker, authenticator, policy, audit)
         let allowsAnonymous = broker.config.properties["http.metrics.allow.anonymous"] ?? ""
         hasPublicMetrics = ConfigDefinition.trimmed(allowsAnonymous).lowercased() == "true"

@@ -51,7 +51,8 @@ final class HTTPAuthenticator: Sendable {
             let words = header.exact.split(separator: " ")
             switch words.count == 2 ? words[0].lowercased() : "" {
             case "basic": return basic(words[1], from: request.peer, image: image)
-            case "bearer" where words[1].hasPrefix(HTTPSessions.tokenPrefix): return session(words[1], image: image)
+            case "bearer" where words[1].hasPrefix(HTTPSessions.tokenPrefix):
+                return session(words[1], image: image)
             case "bearer": return bearer(words[1])
             default:
                 return .failed(
@@ -104,8 +105,11 @@ final class HTTPAuthenticator: Sendable {
     }
 
     private func session(_ token: String, image: ClusterImage) -> Outcome {
-        guard let user = sessions.user(of: token, ImageCredentials(image, security), now: SystemClock.instant()) else {
-            return .failed(SASLFailure(reason: "The session has ended, or belongs to another broker."), scheme: "Bearer")
+        guard
+            let user = sessions.user(of: token, ImageCredentials(image, security), now: SystemClock.instant())
+        else {
+            return .failed(
+                SASLFailure(reason: "The session has ended, or belongs to another broker."), scheme: "Bearer")
         }
         return .authenticated(Principal("User:" + user))
     }

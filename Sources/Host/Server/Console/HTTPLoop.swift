@@ -131,7 +131,9 @@ final class HTTPLoop {
         let authorization = evhttp_find_header(request.pointee.input_headers, "authorization")
         valid.authorization = authorization.map { String(cString: $0) }
         respond(valid) { [mailbox, lastRequestID] answer in
-            let answer = answer ?? .text(404, "Not found. Try GET /, /api/v1/openapi.json, /metrics, /health or /ready.")
+            let answer =
+                answer
+                ?? .text(404, "Not found. Try GET /, /api/v1/openapi.json, /metrics, /health or /ready.")
             mailbox.post(.response(requestID: lastRequestID, answer))
         }
     }
@@ -148,7 +150,8 @@ final class HTTPLoop {
                 }
                 answer.stream?.open { [mailbox] in mailbox.post(.piece(requestID: id, $0)) }
                 responder.send(answer)
-            case .piece(let id, let bytes): connections.first { $0.pendingRequestID == id }?.send(piece: bytes)
+            case .piece(let id, let bytes):
+                connections.first { $0.pendingRequestID == id }?.send(piece: bytes)
             case .stop: event_base_loopexit(base, nil)  // Finishes this iteration, including any `adopt`.
             }
         }

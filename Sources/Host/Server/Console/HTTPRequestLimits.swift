@@ -14,9 +14,13 @@ package enum HTTPRequestLimits {
         if head.byteCount > headBytesMax {
             return .error(431, "HEAD_TOO_LARGE", "The URL and headers exceed \(headBytesMax) bytes.")
         }
-        guard head.isComplete, (head.contentLength ?? bodyBytes) > apiBodyBytesMax else { return nil }
+        // A chunked body ignores Content-Length. The margin is for chunk headers and a pipelined request.
+        let isTooLarge =
+            head.contentLength ?? 0 > apiBodyBytesMax || bodyBytes > apiBodyBytesMax + headBytesMax
+        guard head.isComplete, isTooLarge else { return nil }
         return .error(
             413, "BODY_TOO_LARGE",
-            "The request body exceeds \(apiBodyBytesMax) bytes. Send fewer records at once, or use a Kafka client.")
+            "The request body exceeds \(apiBodyBytesMax) bytes. Send fewer records at once, or use a Kafka client."
+        )
     }
 }

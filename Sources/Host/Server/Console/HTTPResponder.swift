@@ -74,16 +74,16 @@ final class HTTPResponder {
         let method = request.pointee.type
         let headers = headers(of: request)
         let isChunked = request.pointee.chunked != 0 && Self.methodsWithBody.contains(method)
-        guard scanner.isValid,
-            headers.hasValidFraming(
-                bodyBytes: request.pointee.body_size, isChunked: isChunked)
-        else {
+        let isFramed = headers.hasValidFraming(bodyBytes: request.pointee.body_size, isChunked: isChunked)
+        // The API accepts no such method, which is the more useful error.
+        let hasUnreadBody = scanner.isForAPI && scanner.method != "HEAD" && !Self.methodsWithBody.contains(method)
+        guard scanner.isValid, isFramed || hasUnreadBody else {
             let message = "Invalid request body framing. Check Content-Length and Transfer-Encoding."
             send(scanner.isForAPI ? .error(400, "INVALID_REQUEST", message) : .text(400, message))
             return nil
         }
         // evhttp accepts malformed chunks, so the bytes after a chunked body cannot be trusted to start a request.
-        keepsAlive = !isChunked && headers.keepsAlive(byDefault: request.pointee.minor > 0)
+        keepsAlive = isFramed && !isChunked && headers.keepsAlive(byDefault: request.pointee.minor > 0)
         let target = String(cString: request.pointee.uri)
         let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         // A target may also be an absolute URL (RFC 9112, section 3.2.2).

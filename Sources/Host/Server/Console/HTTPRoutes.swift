@@ -17,31 +17,45 @@ package struct ConsoleHost: Sendable {
 /// Divides the HTTP port's requests between the console and the operator routes.
 enum HTTPRoutes {
     static func make(
-        _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState, settings: BrokerSettings,
+        _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState,
+        settings: BrokerSettings,
         logger: Logger, console: ((ConsoleHost) -> HTTPServer.Respond)?
     ) -> HTTPServer.Respond {
         // The admin clients of a controller-only node are those of its controller listeners.
-        let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners).map(\.name)
+        let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
+            .map(\.name)
         let authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
         let (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
-        let configs = EffectiveConfigs(image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
+        let configs = EffectiveConfigs(
+            image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
         let host = settings.httpListener?.host ?? ""
         let advertised = broker.config.endpoints.map(\.host) + [broker.config.quorum.endpoint?.host ?? ""]
-        let originGuard = OriginGuard(ownNames: advertised + [host, Node.hostName()], allowed: configs.list("http.allowed.hosts"))
-        let operatorRoutes = Console.routes(broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
+        let originGuard = OriginGuard(
+            ownNames: advertised + [host, Node.hostName()], allowed: configs.list("http.allowed.hosts"))
+        let operatorRoutes = Console.routes(
+            broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
         let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: isLoopback(host))
-        let consoleHost = ConsoleHost(broker: broker, reactor: reactor, access: access, originGuard: originGuard) { state.phase == .ready }
+        let consoleHost = ConsoleHost(
+            broker: broker, reactor: reactor, access: access, originGuard: originGuard
+        ) { state.phase == .ready }
         let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
 
         return { request, respond in
-            if request.isForAPI || !request.isPost && (request.path == "/" || request.path.hasPrefix("/assets/")) {
+            if request.isForAPI
+                || !request.isPost && (request.path == "/" || request.path.hasPrefix("/assets/"))
+            {
                 guard let consoleRoutes else {
-                    return respond(.error(404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true."))
+                    return respond(
+                        .error(
+                            404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true."
+                        ))
                 }
                 return consoleRoutes(request, respond)
             }
             // Only browsers send this header, and they always do with a POST.
-            if request.isPost, !request.headers["origin"].isEmpty, let refusal = originGuard.refusal(of: request) {
+            if request.isPost, !request.headers["origin"].isEmpty,
+                let refusal = originGuard.refusal(of: request)
+            {
                 return respond(refusal)
             }
             operatorRoutes(request, respond)
@@ -49,6 +63,7 @@ enum HTTPRoutes {
     }
 
     private static func isLoopback(_ host: String) -> Bool {
-        host == "localhost" || host == "::1" || host.hasPrefix("127.") && host.allSatisfy { $0.isNumber || $0 == "." }
+        host == "localhost" || host == "::1"
+            || host.hasPrefix("127.") && host.allSatisfy { $0.isNumber || $0 == "." }
     }
 }

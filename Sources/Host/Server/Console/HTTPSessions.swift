@@ -29,11 +29,16 @@ final class HTTPSessions: Sendable {
     func begin(user: String, _ store: ImageCredentials, now: Instant) -> String {
         let token = Self.tokenPrefix + Base64.encode(entropy.bytes(32), alphabet: .url)
         let session = Session(
-            user: user, credentials: Self.credentials(of: user, store), expiresAt: now.adding(milliseconds: Self.lifetimeMs))
+            user: user, credentials: Self.credentials(of: user, store),
+            expiresAt: now.adding(milliseconds: Self.lifetimeMs))
         sessions.withLock { sessions in
             let own = sessions.filter { $0.value.user.exact == user.exact }
-            let crowded = own.count >= Self.sessionsPerUserMax ? own : sessions.count >= Self.sessionsMax ? sessions : [:]
-            if let oldest = crowded.min(by: { $0.value.expiresAt < $1.value.expiresAt }) { sessions[oldest.key] = nil }
+            let crowded =
+                own.count >= Self.sessionsPerUserMax
+                ? own : sessions.count >= Self.sessionsMax ? sessions : [:]
+            if let oldest = crowded.min(by: { $0.value.expiresAt < $1.value.expiresAt }) {
+                sessions[oldest.key] = nil
+            }
             sessions[hash(token)] = session
         }
         return token

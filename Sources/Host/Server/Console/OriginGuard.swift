@@ -25,11 +25,16 @@ package struct OriginGuard: Sendable {
                 "The Host header names no address of this broker. Add the name to http.allowed.hosts.")
         }
         let origins = request.headers["origin"].map { $0.lowercased() }
-        let isForeignSite = !isPage && request.headers["sec-fetch-site"].contains { $0 == "cross-site" || $0 == "same-site" }
-        if !isForeignSite, origins.allSatisfy({ isOwn(origin: $0, host: hosts.first, isTLS: request.isTLS) }) { return nil }
+        let isForeignSite =
+            !isPage && request.headers["sec-fetch-site"].contains { $0 == "cross-site" || $0 == "same-site" }
+        if !isForeignSite, origins.allSatisfy({ isOwn(origin: $0, host: hosts.first, isTLS: request.isTLS) })
+        {
+            return nil
+        }
         return .error(
             403, "ORIGIN_NOT_ALLOWED",
-            "Requests from other web sites are refused. Behind a proxy, add its public name to http.allowed.hosts.")
+            "Requests from other web sites are refused. Behind a proxy, add its public name to http.allowed.hosts."
+        )
     }
 
     private func isOwn(_ authority: String) -> Bool {
@@ -42,7 +47,8 @@ package struct OriginGuard: Sendable {
 
     /// A proxy may terminate TLS and replace the Host header. Another port of the same host is another origin.
     private func isOwn(origin: String, host: String?, isTLS: Bool) -> Bool {
-        guard let scheme = (isTLS ? ["https://"] : ["https://", "http://"]).first(where: origin.hasPrefix) else { return false }
+        guard let scheme = (isTLS ? ["https://"] : ["https://", "http://"]).first(where: origin.hasPrefix)
+        else { return false }
         let authority = String(origin.dropFirst(scheme.count))
         return authority == host || allowed.contains(authority)
     }

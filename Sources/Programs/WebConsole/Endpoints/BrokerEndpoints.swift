@@ -24,9 +24,11 @@ struct BrokerEndpoints {
     @discardableResult
     func cordon(_ isCordoned: Bool) throws -> HTTPServer.Answer {
         let name = "cordoned.log.dirs"
-        let request = AdminRequests.alterBrokerConfigs(id.value, set: isCordoned ? [(name, "*")] : [], delete: isCordoned ? [] : [name])
+        let request = AdminRequests.alterBrokerConfigs(
+            id.value, set: isCordoned ? [(name, "*")] : [], delete: isCordoned ? [] : [name])
         for result in try call.kafka.call(request, to: id).responses {
-            try APIError.check(result.errorCode, result.errorMessage, about: "the configuration of broker \(id)")
+            try APIError.check(
+                result.errorCode, result.errorMessage, about: "the configuration of broker \(id)")
         }
         return .done
     }
@@ -40,12 +42,20 @@ struct BrokerEndpoints {
             if call.image.brokers[id]?.isFenced == false { try cordon(true) }
             // Includes the topics that were created before the cordon.
             moves = try plan()
-            for first in stride(from: 0, to: moves.count, by: 1000) { try start(moves[first...].prefix(1000)) }
+            for first in stride(from: 0, to: moves.count, by: 1000) {
+                try start(moves[first...].prefix(1000))
+            }
         }
         let shown = moves.prefix(100).map { move -> JSON in
-            ["topic": .string(move.name.topic), "partition": .of(move.name.partition), "replicas": .of(move.replicas.map(\.value)), "bytes": .int(move.bytes)]
+            [
+                "topic": .string(move.name.topic), "partition": .of(move.name.partition),
+                "replicas": .of(move.replicas.map(\.value)), "bytes": .int(move.bytes),
+            ]
         }
-        return ["partitions": .of(moves.count), "bytes": .int(moves.reduce(0) { $0 + $1.bytes }), "moves": .array(shown), "started": .bool(!isDryRun)]
+        return [
+            "partitions": .of(moves.count), "bytes": .int(moves.reduce(0) { $0 + $1.bytes }),
+            "moves": .array(shown), "started": .bool(!isDryRun),
+        ]
     }
 
     private func plan() throws -> [BalancePlan.Move] {
@@ -58,13 +68,16 @@ struct BrokerEndpoints {
         let brokers = image.brokersByID.map { broker in
             // A broker that does not respond gets no replicas either.
             BalancePlan.Broker(
-                id: broker.id, rack: broker.rack, leaves: broker.id == id, isCordoned: directories[broker.id]?.results.allSatisfy(\.isCordoned) ?? true)
+                id: broker.id, rack: broker.rack, leaves: broker.id == id,
+                isCordoned: directories[broker.id]?.results.allSatisfy(\.isCordoned) ?? true)
         }
         let partitions = image.topicsByName.flatMap { topic in
             image.partitions(of: topic).enumerated().map { index, state in
                 BalancePlan.Partition(
-                    PartitionName(topic: topic.name, partition: Int32(index)), replicas: state.replicas.filter { !state.removing.contains($0) },
-                    bytes: sizes[TopicPartition(topic: topic.name, partition: Int32(index))]?.values.max() ?? 0)
+                    PartitionName(topic: topic.name, partition: Int32(index)),
+                    replicas: state.replicas.filter { !state.removing.contains($0) },
+                    bytes: sizes[TopicPartition(topic: topic.name, partition: Int32(index))]?.values.max()
+                        ?? 0)
             }
         }
         let plan = BalancePlan(brokers: brokers, partitions: partitions, evensOut: false)
@@ -76,11 +89,15 @@ struct BrokerEndpoints {
     }
 
     private func start(_ moves: ArraySlice<BalancePlan.Move>) throws {
-        let response = try call.kafka.call(AdminRequests.reassign(moves.map { ($0.name.topic, $0.name.partition, $0.replicas.map(\.value)) }))
+        let response = try call.kafka.call(
+            AdminRequests.reassign(moves.map { ($0.name.topic, $0.name.partition, $0.replicas.map(\.value)) })
+        )
         try APIError.check(response.errorCode, response.errorMessage, about: "the reassignment")
         for topic in response.responses {
             for result in topic.partitions where ErrorCode.of(result.errorCode) != .unknownTopicOrPartition {
-                try APIError.check(result.errorCode, result.errorMessage, about: "the reassignment of \(topic.name)-\(result.partitionIndex)")
+                try APIError.check(
+                    result.errorCode, result.errorMessage,
+                    about: "the reassignment of \(topic.name)-\(result.partitionIndex)")
             }
         }
     }
@@ -92,15 +109,19 @@ struct ReassignmentList {
     func json() throws -> JSON {
         let response = try call.kafka.call(AdminRequests.listReassignments())
         try APIError.check(response.errorCode, response.errorMessage, about: "reassignments")
-        let all = response.topics.flatMap { topic in topic.partitions.map { (TopicPartition(topic: topic.name, partition: $0.partitionIndex), $0) } }
+        let all = response.topics.flatMap { topic in
+            topic.partitions.map { (TopicPartition(topic: topic.name, partition: $0.partitionIndex), $0) }
+        }
         let page = call.page(all, key: { "\($0.0.topic) \(sortKey($0.0.partition))" }, searching: \.0.topic)
         let sizes = PartitionQueries(call).sizes(of: page.items.map(\.0))
         return page.json { place, move in
             let size = sizes[place]?.values.max()
             let copied = move.addingReplicas.reduce(0) { $0 + (sizes[place]?[BrokerID($1)] ?? 0) }
             return [
-                "topic": .string(place.topic), "partition": .of(place.partition), "replicas": .of(move.replicas), "adding": .of(move.addingReplicas),
-                "removing": .of(move.removingReplicas), "totalBytes": .of(size.map { $0 * Int64(move.addingReplicas.count) }),
+                "topic": .string(place.topic), "partition": .of(place.partition),
+                "replicas": .of(move.replicas), "adding": .of(move.addingReplicas),
+                "removing": .of(move.removingReplicas),
+                "totalBytes": .of(size.map { $0 * Int64(move.addingReplicas.count) }),
                 "copiedBytes": .of(size.map { _ in copied }),
             ]
         }

@@ -27,9 +27,13 @@ struct ClusterReport {
         let (brokers, timeoutMs) = (queries.runningBrokers, KafkaSession.detailTimeoutMs)
         let pendingQuorum = call.kafka.send(AdminRequests.describeQuorum(), timeoutMs: timeoutMs)
         let pendingDirectories = brokers.map { ($0, call.kafka.send(request, to: $0, timeoutMs: timeoutMs)) }
-        statistics = call.kafka.callEach(PartitionQueries.statisticsRequest, on: brokers).filter { $0.value.errorCode == 0 }.mapValues(\.statistics)
+        statistics = call.kafka.callEach(PartitionQueries.statisticsRequest, on: brokers).filter {
+            $0.value.errorCode == 0
+        }.mapValues(\.statistics)
         directories = pendingDirectories.reduce(into: [:]) { $0[$1.0] = try? $1.1.response() }
-        quorum = (try? pendingQuorum.response())?.topics.first?.partitions.first { $0.errorCode == 0 && $0.leaderId >= 0 }
+        quorum = (try? pendingQuorum.response())?.topics.first?.partitions.first {
+            $0.errorCode == 0 && $0.leaderId >= 0
+        }
         self.call = call
         image = call.image
         summary = call.index.summary(of: image)
@@ -37,21 +41,28 @@ struct ClusterReport {
 
     var json: JSON {
         let diagnosis = ClusterDiagnosis(facts)
-        let status = quorum == nil || diagnosis.leaderless > 0 ? "unavailable" : diagnosis.problems.isEmpty ? "healthy" : "degraded"
+        let status =
+            quorum == nil || diagnosis.leaderless > 0
+            ? "unavailable" : diagnosis.problems.isEmpty ? "healthy" : "degraded"
         let internalTopics = summary.notableTopics.keys.count(where: TopicName.isInternal)
         return [
-            "clusterId": .string(described.clusterId), "status": .string(status), "problems": Self.json(diagnosis.problems),
+            "clusterId": .string(described.clusterId), "status": .string(status),
+            "problems": Self.json(diagnosis.problems),
             "notes": Self.json(diagnosis.notes), "controllerId": .of(quorum?.leaderId),
-            "metadataVersion": .of(image.metadataVersion.rawValue), "topics": .of(image.topics.count - internalTopics),
+            "metadataVersion": .of(image.metadataVersion.rawValue),
+            "topics": .of(image.topics.count - internalTopics),
             "partitions": .of(image.partitions.count), "leaderlessPartitions": .of(diagnosis.leaderless),
-            "underReplicatedPartitions": .of(diagnosis.underReplicated), "underMinIsrPartitions": .of(diagnosis.underMinISR),
-            "brokers": .array(image.brokersByID.map(json(of:))), "quorum": quorum.map(Self.json(of:)) ?? .null,
+            "underReplicatedPartitions": .of(diagnosis.underReplicated),
+            "underMinIsrPartitions": .of(diagnosis.underMinISR),
+            "brokers": .array(image.brokersByID.map(json(of:))),
+            "quorum": quorum.map(Self.json(of:)) ?? .null,
         ]
     }
 
     private var facts: ClusterDiagnosis.Facts {
         let config = call.host.broker.config
-        let configs = EffectiveConfigs(image: image, broker: config.nodeID, staticProperties: config.properties)
+        let configs = EffectiveConfigs(
+            image: image, broker: config.nodeID, staticProperties: config.properties)
         var facts = ClusterDiagnosis.Facts()
         (facts.clusterID, facts.quorum, facts.topics) = (described.clusterId, quorum, summary.notableTopics)
         for broker in image.brokersByID {
@@ -61,13 +72,19 @@ struct ClusterReport {
             } else if statistics[broker.id] == nil {
                 facts.unreachable[broker.id.value] = "broker \(config.nodeID) got no response within a second"
             }
-            facts.offlineDirectories[broker.id.value] = directories[broker.id]?.results.filter { $0.errorCode != 0 }.map(\.logDir)
-            facts.fullDirectories[broker.id.value] = statistics[broker.id].map { $0.fullDirectories + $0.lowDirectories }
+            facts.offlineDirectories[broker.id.value] = directories[broker.id]?.results.filter {
+                $0.errorCode != 0
+            }.map(\.logDir)
+            facts.fullDirectories[broker.id.value] = statistics[broker.id].map {
+                $0.fullDirectories + $0.lowDirectories
+            }
             let supported = broker.features.first { $0.name == "metadata.version" }?.max ?? 1
             facts.supportedMetadataVersion = max(facts.supportedMetadataVersion, supported)
         }
         facts.metadataVersion = image.metadataVersion.rawValue
-        let minimum = { (topic: String) in Int(ConfigDefinition.trimmed(configs.topic(topic, "min.insync.replicas").value ?? "")) }
+        let minimum = { (topic: String) in
+            Int(ConfigDefinition.trimmed(configs.topic(topic, "min.insync.replicas").value ?? ""))
+        }
         for topic in facts.topics.keys { facts.minInSync[topic] = minimum(topic) }
         facts.internalFactors = [
             TopicName.consumerOffsets: configs.number("offsets.topic.replication.factor"),
@@ -82,16 +99,24 @@ struct ClusterReport {
         // An earlier release responds without statistics.
         let own = responded.flatMap { $0.timeMs > 0 ? $0 : nil }
         return [
-            "id": .of(broker.id.value), "host": .of(node?.host), "port": .of(node?.port), "rack": .of(node?.rack),
+            "id": .of(broker.id.value), "host": .of(node?.host), "port": .of(node?.port),
+            "rack": .of(node?.rack),
             "state": .string(broker.isFenced ? "fenced" : responded == nil ? "unreachable" : "up"),
-            "isController": .bool(quorum?.leaderId == broker.id.value), "cordoned": .bool(!disks.isEmpty && disks.allSatisfy(\.isCordoned)),
-            "replicas": .of(summary.replicas[broker.id, default: 0]), "leaders": .of(summary.leaders[broker.id, default: 0]),
+            "isController": .bool(quorum?.leaderId == broker.id.value),
+            "cordoned": .bool(!disks.isEmpty && disks.allSatisfy(\.isCordoned)),
+            "replicas": .of(summary.replicas[broker.id, default: 0]),
+            "leaders": .of(summary.leaders[broker.id, default: 0]),
             "sizeBytes": .of(own?.logBytes), "connections": .of(own?.connections),
             "disks": .array(
                 disks.map { disk in
-                    let (isFull, isLow) = (own?.fullDirectories.contains(disk.logDir) == true, own?.lowDirectories.contains(disk.logDir) == true)
+                    let (isFull, isLow) = (
+                        own?.fullDirectories.contains(disk.logDir) == true,
+                        own?.lowDirectories.contains(disk.logDir) == true
+                    )
                     return [
-                        "path": .string(disk.logDir), "state": .string(disk.errorCode != 0 ? "offline" : isFull ? "full" : isLow ? "low" : "ok"),
+                        "path": .string(disk.logDir),
+                        "state": .string(
+                            disk.errorCode != 0 ? "offline" : isFull ? "full" : isLow ? "low" : "ok"),
                         "totalBytes": disk.totalBytes < 0 ? .null : .int(disk.totalBytes),
                         "usableBytes": disk.usableBytes < 0 ? .null : .int(disk.usableBytes),
                     ]
@@ -101,18 +126,27 @@ struct ClusterReport {
 
     private static func json(of quorum: DescribeQuorumResponse.PartitionData) -> JSON {
         let now = quorum.currentVoters.map(\.lastFetchTimestamp).max() ?? -1
-        let roles = quorum.currentVoters.map { ($0, $0.replicaId == quorum.leaderId ? "leader" : "follower") } + quorum.observers.map { ($0, "observer") }
+        let roles =
+            quorum.currentVoters.map { ($0, $0.replicaId == quorum.leaderId ? "leader" : "follower") }
+            + quorum.observers.map { ($0, "observer") }
         let members = roles.map { member, role -> JSON in
             [
                 "id": .of(member.replicaId), "role": .string(role), "logEndOffset": .int(member.logEndOffset),
                 "lag": .int(max(0, quorum.highWatermark - max(0, member.logEndOffset))),
-                "silentMs": member.lastFetchTimestamp < 0 ? .null : .int(max(0, now - member.lastFetchTimestamp)),
+                "silentMs": member.lastFetchTimestamp < 0
+                    ? .null : .int(max(0, now - member.lastFetchTimestamp)),
             ]
         }
-        return ["leaderId": .of(quorum.leaderId), "epoch": .of(quorum.leaderEpoch), "highWatermark": .int(quorum.highWatermark), "members": .array(members)]
+        return [
+            "leaderId": .of(quorum.leaderId), "epoch": .of(quorum.leaderEpoch),
+            "highWatermark": .int(quorum.highWatermark), "members": .array(members),
+        ]
     }
 
     private static func json(_ findings: [ClusterDiagnosis.Finding]) -> JSON {
-        .array(findings.map { ["code": .string($0.code), "message": .string($0.message), "remedy": .string($0.remedy)] })
+        .array(
+            findings.map {
+                ["code": .string($0.code), "message": .string($0.message), "remedy": .string($0.remedy)]
+            })
     }
 }

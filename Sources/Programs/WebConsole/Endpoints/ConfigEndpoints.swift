@@ -9,16 +9,22 @@ struct ConfigEndpoints {
 
     func listOfTopic() throws -> JSON {
         let name = call.text("topic") ?? ""
-        return try list(AdminRequests.describeTopicConfigs([name]), at: nil, about: "the configuration of topic \(name)")
+        return try list(
+            AdminRequests.describeTopicConfigs([name]), at: nil, about: "the configuration of topic \(name)")
     }
 
     func list(ofBroker id: BrokerID) throws -> JSON {
         let subject = "the configuration of broker \(id)"
-        guard call.image.broker(id)?.isFenced == false else { throw APIError(.brokerNotAvailable, "The broker is not running.", about: subject) }
-        return try list(AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"]), at: id, about: subject)
+        guard call.image.broker(id)?.isFenced == false else {
+            throw APIError(.brokerNotAvailable, "The broker is not running.", about: subject)
+        }
+        return try list(
+            AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"]), at: id, about: subject)
     }
 
-    private func list(_ request: DescribeConfigsRequest, at broker: BrokerID?, about subject: String) throws -> JSON {
+    private func list(_ request: DescribeConfigsRequest, at broker: BrokerID?, about subject: String) throws
+        -> JSON
+    {
         var request = request
         request.includeDocumentation = true
         let results = try call.kafka.call(request, to: broker).results
@@ -33,7 +39,8 @@ struct ConfigEndpoints {
                 default: "default"
                 }
             return [
-                "name": .string(config.name), "value": .of(config.value), "source": .string(source), "readOnly": .bool(config.readOnly),
+                "name": .string(config.name), "value": .of(config.value), "source": .string(source),
+                "readOnly": .bool(config.readOnly),
                 "sensitive": .bool(config.isSensitive), "documentation": .of(config.documentation),
             ]
         }

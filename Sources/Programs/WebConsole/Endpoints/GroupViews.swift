@@ -22,7 +22,9 @@ struct GroupViews {
         }
         if let topic = call.text("topic") {
             let details = try details(of: listed.map(\.groupId))
-            listed = listed.filter { details[$0.groupId.exact]?.positions.contains { $0.place.topic.exact == topic.exact } == true }
+            listed = listed.filter {
+                details[$0.groupId.exact]?.positions.contains { $0.place.topic.exact == topic.exact } == true
+            }
         }
         let page = call.page(listed, key: \.groupId)
         let details = try details(of: page.items.map(\.groupId))
@@ -30,7 +32,8 @@ struct GroupViews {
         return page.json { group in
             let own = details[group.groupId.exact]
             let head: JSON = [
-                "id": .string(group.groupId), "type": .string(group.groupType.lowercased()), "state": .string(group.groupState),
+                "id": .string(group.groupId), "type": .string(group.groupType.lowercased()),
+                "state": .string(group.groupState),
                 "members": .of(own?.group.members.count),
             ]
             return head.adding(Self.totals(of: own?.positions, lags))
@@ -39,53 +42,74 @@ struct GroupViews {
 
     func describe() throws -> JSON {
         let (group, positions) = try named(withHistory: !call.caller.isRestricted)
-        let rebalances = group.rebalances.reversed().map { ["epoch": .of($0.epoch), "time": .int($0.time), "cause": .string($0.cause)] as JSON }
+        let rebalances = group.rebalances.reversed().map {
+            ["epoch": .of($0.epoch), "time": .int($0.time), "cause": .string($0.cause)] as JSON
+        }
         let head: JSON = [
-            "id": .string(group.id), "type": .string(group.type), "state": .string(group.state), "members": .of(group.members.count),
-            "assignor": .string(group.assignor), "epoch": .of(group.epoch), "rebalances": call.caller.isRestricted ? .null : .array(rebalances),
+            "id": .string(group.id), "type": .string(group.type), "state": .string(group.state),
+            "members": .of(group.members.count),
+            "assignor": .string(group.assignor), "epoch": .of(group.epoch),
+            "rebalances": call.caller.isRestricted ? .null : .array(rebalances),
         ]
         return head.adding(Self.totals(of: positions, try GroupLags(positions, PartitionQueries(call))))
     }
 
     func members() throws -> JSON {
-        call.page(try named().group.members, key: \.id, searching: { "\($0.id) \($0.clientID) \($0.host)" }).json { member in
-            let assignment = Dictionary(grouping: member.partitions, by: \.topic).sorted { $0.key < $1.key }.map { topic, places -> JSON in
-                ["topic": .string(topic), "partitions": .of(places.map(\.partition).sorted())]
+        call.page(try named().group.members, key: \.id, searching: { "\($0.id) \($0.clientID) \($0.host)" })
+            .json { member in
+                let assignment = Dictionary(grouping: member.partitions, by: \.topic).sorted {
+                    $0.key < $1.key
+                }.map { topic, places -> JSON in
+                    ["topic": .string(topic), "partitions": .of(places.map(\.partition).sorted())]
+                }
+                return [
+                    "id": .string(member.id), "instanceId": .of(member.instanceID),
+                    "clientId": .string(member.clientID), "host": .string(member.host),
+                    "assignment": .array(assignment),
+                ]
             }
-            return [
-                "id": .string(member.id), "instanceId": .of(member.instanceID), "clientId": .string(member.clientID), "host": .string(member.host),
-                "assignment": .array(assignment),
-            ]
-        }
     }
 
     func offsets() throws -> JSON {
         let (group, positions) = try named()
-        let page = call.page(positions, key: { "\($0.place.topic) \(sortKey($0.place.partition))" }, searching: \.place.topic)
+        let page = call.page(
+            positions, key: { "\($0.place.topic) \(sortKey($0.place.partition))" }, searching: \.place.topic)
         let lags = try GroupLags(page.items, PartitionQueries(call))
         let members = call.caller.isRestricted ? [] : group.members
-        let owners = Dictionary(members.flatMap { member in member.partitions.map { ($0, member) } }) { first, _ in first }
+        let owners = Dictionary(members.flatMap { member in member.partitions.map { ($0, member) } }) {
+            first, _ in first
+        }
         return page.json { place, committed in
             let lag = lags.lag(in: place, committed: committed)
             return [
-                "topic": .string(place.topic), "partition": .of(place.partition), "committedOffset": .of(committed), "endOffset": .of(lag?.end),
-                "lagRecords": .of(lag?.records), "lagSeconds": .of(lag?.seconds), "memberId": .of(owners[place]?.id), "clientId": .of(owners[place]?.clientID),
+                "topic": .string(place.topic), "partition": .of(place.partition),
+                "committedOffset": .of(committed), "endOffset": .of(lag?.end),
+                "lagRecords": .of(lag?.records), "lagSeconds": .of(lag?.seconds),
+                "memberId": .of(owners[place]?.id), "clientId": .of(owners[place]?.clientID),
             ]
         }
     }
 
-    private func named(withHistory: Bool = false) throws -> (group: GroupQueries.Group, positions: [Position]) {
+    private func named(withHistory: Bool = false) throws -> (group: GroupQueries.Group, positions: [Position])
+    {
         guard queries.hasCoordinators else { throw APIError(.groupIdNotFound, about: "group \(queries.id)") }
         let group = try queries.group(withHistory: withHistory)
-        return (group, positions(of: group, try queries.committedOffsets(of: [group.id])[group.id.exact]?.get() ?? [:]))
+        return (
+            group,
+            positions(of: group, try queries.committedOffsets(of: [group.id])[group.id.exact]?.get() ?? [:])
+        )
     }
 
     /// Without the groups that the caller may list but not describe, and those whose coordinator is unavailable.
-    private func details(of ids: [String]) throws -> [ExactText: (group: GroupQueries.Group, positions: [Position])] {
+    private func details(of ids: [String]) throws -> [ExactText: (
+        group: GroupQueries.Group, positions: [Position]
+    )] {
         let ids = ids.filter { call.allows(Access(.describe, group: $0)) }
         let offsets = try queries.committedOffsets(of: ids)
         return try queries.describe(ids).compactMapValues { result in
-            guard let group = try? result.get(), let committed = try? offsets[group.id.exact]?.get() else { return nil }
+            guard let group = try? result.get(), let committed = try? offsets[group.id.exact]?.get() else {
+                return nil
+            }
             return (group, positions(of: group, committed))
         }
     }
@@ -95,7 +119,9 @@ struct GroupViews {
         let image = call.image
         let topics = Set(committed.keys.map(\.topic) + group.members.flatMap { $0.partitions.map(\.topic) })
         return topics.filter { call.allows(Access(.describe, topic: $0)) }.flatMap { name in
-            (0..<(image.topic(named: name)?.partitionCount ?? 0)).map { TopicPartition(topic: name, partition: $0) }.map { ($0, committed[$0]) }
+            (0..<(image.topic(named: name)?.partitionCount ?? 0)).map {
+                TopicPartition(topic: name, partition: $0)
+            }.map { ($0, committed[$0]) }
         }
     }
 

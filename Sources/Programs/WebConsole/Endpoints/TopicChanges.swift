@@ -12,14 +12,16 @@ struct TopicChanges {
 
     func create() throws -> JSON {
         let request = AdminRequests.createTopics(
-            [name], partitions: Int32(call.body["partitions"]?.integer ?? -1), replicationFactor: Int16(call.body["replicationFactor"]?.integer ?? -1),
+            [name], partitions: Int32(call.body["partitions"]?.integer ?? -1),
+            replicationFactor: Int16(call.body["replicationFactor"]?.integer ?? -1),
             configs: try configs().set, validateOnly: false, timeoutMs: KafkaSession.changeTimeoutMs)
         let result = try call.kafka.call(request).topics[0]
         try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
         // The response has the counts only for a caller who may describe the configuration.
         let partitions = call.image.topic(named: name).map(call.image.partitions(of:))
         return [
-            "name": .string(name), "id": .string(result.topicId.description), "partitions": .of(partitions?.count ?? Int(result.numPartitions)),
+            "name": .string(name), "id": .string(result.topicId.description),
+            "partitions": .of(partitions?.count ?? Int(result.numPartitions)),
             "replicationFactor": .of(partitions?.first?.replicas.count ?? Int(result.replicationFactor)),
         ]
     }
@@ -33,19 +35,29 @@ struct TopicChanges {
             if changesConfigs {
                 var request = AdminRequests.alterTopicConfigs(name, set: changes.set, delete: changes.delete)
                 request.validateOnly = validateOnly
-                for result in try call.kafka.call(request).responses { try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)") }
+                for result in try call.kafka.call(request).responses {
+                    try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
+                }
             }
             guard let count else { continue }
-            var request = AdminRequests.createPartitions(name, count: count, timeoutMs: KafkaSession.changeTimeoutMs)
+            var request = AdminRequests.createPartitions(
+                name, count: count, timeoutMs: KafkaSession.changeTimeoutMs)
             request.validateOnly = validateOnly
-            for result in try call.kafka.call(request).results { try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)") }
+            for result in try call.kafka.call(request).results {
+                try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
+            }
         }
         return .done
     }
 
     func delete() throws -> HTTPServer.Answer {
-        if TopicName.isInternal(name) { throw APIError.invalid("\(name) holds the state of groups or transactions, and cannot be deleted over HTTP.") }
-        for result in try call.kafka.call(AdminRequests.deleteTopics([name], timeoutMs: KafkaSession.changeTimeoutMs)).responses {
+        if TopicName.isInternal(name) {
+            throw APIError.invalid(
+                "\(name) holds the state of groups or transactions, and cannot be deleted over HTTP.")
+        }
+        for result in try call.kafka.call(
+            AdminRequests.deleteTopics([name], timeoutMs: KafkaSession.changeTimeoutMs)
+        ).responses {
             try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
         }
         return .done
@@ -54,10 +66,14 @@ struct TopicChanges {
     private func configs() throws -> (set: [(name: String, value: String)], delete: [String]) {
         var changes: (set: [(name: String, value: String)], delete: [String]) = ([], [])
         for (name, value) in call.body["configs"]?.members ?? [] {
-            guard name.utf8.count <= 1000 else { throw APIError.invalid("A name in body.configs is longer than 1000 bytes.") }
+            guard name.utf8.count <= 1000 else {
+                throw APIError.invalid("A name in body.configs is longer than 1000 bytes.")
+            }
             switch value {
             case .null: changes.delete.append(name)
-            default: changes.set.append((name, value.string ?? value.integer.map(String.init) ?? "\(value.isTrue)"))
+            default:
+                changes.set.append(
+                    (name, value.string ?? value.integer.map(String.init) ?? "\(value.isTrue)"))
             }
         }
         return changes

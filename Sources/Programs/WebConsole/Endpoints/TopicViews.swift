@@ -12,20 +12,30 @@ struct TopicViews {
 
     /// The names come from this broker's metadata, so that only one page of topics is described.
     func list() throws -> JSON {
-        let (image, origin, showsInternal) = (call.image, call.caller.origin(), call.parameters["internal"]?.isTrue == true)
+        let (image, origin, showsInternal) = (
+            call.image, call.caller.origin(), call.parameters["internal"]?.isTrue == true
+        )
         let names = call.index.sortedTopicNames(in: image).filter {
-            (showsInternal || !TopicName.isInternal($0)) && call.host.access.allows(Access(.describe, topic: $0), origin, in: image)
+            (showsInternal || !TopicName.isInternal($0))
+                && call.host.access.allows(Access(.describe, topic: $0), origin, in: image)
         }
         let page: Page<String>
         if call.text("sort") == "size" {
             try queries.requireDescribeCluster()
-            let sizes = queries.sizes(of: nil, timeoutMs: 5000).reduce(into: [String: Int64]()) { $0[$1.key.topic, default: 0] += $1.value.values.max() ?? 0 }
-            page = call.page(names, key: { "\(sortKey(Int64.max - sizes[$0, default: 0])) \($0)" }, searching: { $0 })
+            let sizes = queries.sizes(of: nil, timeoutMs: 5000).reduce(into: [String: Int64]()) {
+                $0[$1.key.topic, default: 0] += $1.value.values.max() ?? 0
+            }
+            page = call.page(
+                names, key: { "\(sortKey(Int64.max - sizes[$0, default: 0])) \($0)" }, searching: { $0 })
         } else {
             page = call.page(names, isSorted: true) { $0 }
         }
-        let found = Dictionary(try queries.metadata(of: page.items).filter { $0.errorCode == 0 }.map { ($0.name ?? "", $0) }) { first, _ in first }
-        return Page(items: try summaries(of: page.items.compactMap { found[$0] }), navigation: page.navigation).json { $0 }
+        let found = Dictionary(
+            try queries.metadata(of: page.items).filter { $0.errorCode == 0 }.map { ($0.name ?? "", $0) }
+        ) { first, _ in first }
+        return Page(
+            items: try summaries(of: page.items.compactMap { found[$0] }), navigation: page.navigation
+        ).json { $0 }
     }
 
     func describe() throws -> JSON { try summaries(of: [try queries.topic()])[0] }
@@ -38,15 +48,20 @@ struct TopicViews {
         return page.json { partition in
             let place = place(partition.partitionIndex)
             return [
-                "partition": .of(partition.partitionIndex), "leader": partition.leaderId < 0 ? .null : .of(partition.leaderId),
-                "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes), "isr": .of(partition.isrNodes),
-                "offlineReplicas": .of(partition.offlineReplicas), "startOffset": .of(details.starts[place]?.offset),
+                "partition": .of(partition.partitionIndex),
+                "leader": partition.leaderId < 0 ? .null : .of(partition.leaderId),
+                "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes),
+                "isr": .of(partition.isrNodes),
+                "offlineReplicas": .of(partition.offlineReplicas),
+                "startOffset": .of(details.starts[place]?.offset),
                 "endOffset": .of(details.ends[place]?.offset), "sizeBytes": .of(details.sizes[place]),
             ]
         }
     }
 
-    private func details(of places: [TopicPartition]) throws -> (starts: PartitionQueries.Offsets, ends: PartitionQueries.Offsets, sizes: [TopicPartition: Int64]) {
+    private func details(of places: [TopicPartition]) throws -> (
+        starts: PartitionQueries.Offsets, ends: PartitionQueries.Offsets, sizes: [TopicPartition: Int64]
+    ) {
         let starts = try queries.offsets(of: places, at: PartitionQueries.earliest)
         let ends = try queries.offsets(of: places.filter { starts[$0] != nil }, at: PartitionQueries.latest)
         return (starts, ends, queries.sizes(of: places).compactMapValues { $0.values.max() })
@@ -62,20 +77,29 @@ struct TopicViews {
                 return known.count == places.count ? .int(known.reduce(0, &+)) : .null
             }
             return [
-                "name": .of(topic.name), "id": .string(topic.topicId.description), "internal": .bool(topic.isInternal), "partitions": .of(places.count),
+                "name": .of(topic.name), "id": .string(topic.topicId.description),
+                "internal": .bool(topic.isInternal), "partitions": .of(places.count),
                 "replicationFactor": .of(topic.partitions.map(\.replicaNodes.count).min() ?? 0),
                 "leaderlessPartitions": .of(topic.partitions.count { $0.leaderId < 0 }),
-                "underReplicatedPartitions": .of(topic.partitions.count { $0.isrNodes.count < $0.replicaNodes.count }),
+                "underReplicatedPartitions": .of(
+                    topic.partitions.count { $0.isrNodes.count < $0.replicaNodes.count }),
                 "cleanupPolicy": .of(policies[topic.name ?? ""]), "sizeBytes": total { sizes[$0] },
-                "records": total { place in ends[place].flatMap { end in starts[place].map { end.offset - $0.offset } } },
+                "records": total { place in
+                    ends[place].flatMap { end in starts[place].map { end.offset - $0.offset } }
+                },
             ]
         }
     }
 
     private func cleanupPolicies(of names: [String]) throws -> [String: String] {
-        var request = AdminRequests.describeTopicConfigs(names.filter { call.allows(Access(.describeConfigs, topic: $0)) })
+        var request = AdminRequests.describeTopicConfigs(
+            names.filter { call.allows(Access(.describeConfigs, topic: $0)) })
         if call.caller.isRestricted || request.resources.isEmpty { return [:] }
-        for index in request.resources.indices { request.resources[index].configurationKeys = ["cleanup.policy"] }
-        return try call.kafka.call(request).results.reduce(into: [:]) { $0[$1.resourceName] = $1.configs.first?.value }
+        for index in request.resources.indices {
+            request.resources[index].configurationKeys = ["cleanup.policy"]
+        }
+        return try call.kafka.call(request).results.reduce(into: [:]) {
+            $0[$1.resourceName] = $1.configs.first?.value
+        }
     }
 }

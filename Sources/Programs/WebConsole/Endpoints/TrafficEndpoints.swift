@@ -12,7 +12,9 @@ struct TrafficEndpoints {
         let seconds = call.integer("seconds") ?? 60
         var request = PartitionQueries.statisticsRequest
         request.trafficSeconds = Int32(seconds) + 4
-        let brokers = call.integer("broker") == nil ? PartitionQueries(call).runningBrokers : [try BrokerEndpoints(call).id]
+        let brokers =
+            call.integer("broker") == nil
+            ? PartitionQueries(call).runningBrokers : [try BrokerEndpoints(call).id]
         let nowMs = SystemClock.timestamp().milliseconds
         let (statistics, missing) = try collect(request, from: brokers)
         var samples: [Int64: TrafficHistory.Sample] = [:]
@@ -22,7 +24,9 @@ struct TrafficEndpoints {
             for entry in broker.traffic {
                 var sample = TrafficHistory.Sample()
                 (sample.producedBytes, sample.producedRecords) = (entry.producedBytes, entry.producedRecords)
-                (sample.fetchedBytes, sample.latency) = (entry.fetchedBytes, LatencyHistogram(counts: entry.latencyCounts))
+                (sample.fetchedBytes, sample.latency) = (
+                    entry.fetchedBytes, LatencyHistogram(counts: entry.latencyCounts)
+                )
                 samples[entry.second + skew, default: TrafficHistory.Sample()].merge(sample)
             }
         }
@@ -30,10 +34,14 @@ struct TrafficEndpoints {
         let end = (nowMs - 500) / 1000
         let points = (end - seconds..<end).map { second -> JSON in
             let sample = samples[second] ?? TrafficHistory.Sample()
-            let latency = { (quantile: Double) in JSON.of(sample.latency.nanoseconds(atQuantile: quantile).map { ($0 / 1000).rounded() / 1000 }) }
+            let latency = { (quantile: Double) in
+                JSON.of(sample.latency.nanoseconds(atQuantile: quantile).map { ($0 / 1000).rounded() / 1000 })
+            }
             return [
-                "time": .int(second * 1000), "producedBytes": .int(sample.producedBytes), "producedRecords": .int(sample.producedRecords),
-                "fetchedBytes": .int(sample.fetchedBytes), "produceRequests": .int(sample.latency.total), "latencyP50Ms": latency(0.5),
+                "time": .int(second * 1000), "producedBytes": .int(sample.producedBytes),
+                "producedRecords": .int(sample.producedRecords),
+                "fetchedBytes": .int(sample.fetchedBytes), "produceRequests": .int(sample.latency.total),
+                "latencyP50Ms": latency(0.5),
                 "latencyP99Ms": latency(0.99),
             ]
         }
@@ -46,24 +54,33 @@ struct TrafficEndpoints {
         let (statistics, missing) = try collect(request, from: PartitionQueries(call).runningBrokers)
         var rates: [TopicClients.Client: (produced: Double, fetched: Double)] = [:]
         for entry in statistics.flatMap(\.clients) {
-            let client = TopicClients.Client(id: entry.clientId, principal: Principal(entry.principal), address: entry.host)
+            let client = TopicClients.Client(
+                id: entry.clientId, principal: Principal(entry.principal), address: entry.host)
             let sum = rates[client] ?? (0, 0)
-            rates[client] = (sum.produced + entry.producedBytesPerSecond, sum.fetched + entry.fetchedBytesPerSecond)
+            rates[client] = (
+                sum.produced + entry.producedBytesPerSecond, sum.fetched + entry.fetchedBytesPerSecond
+            )
         }
         let page = call.page(Array(rates)) { client, rate in
             "\(sortKey(Int64.max - Int64(rate.produced + rate.fetched))) \(client.address) \(client.principal.name) \(client.id)"
         }
         return page.json { client, rate in
             [
-                "clientId": .string(client.id.text), "principal": .string(client.principal.name.text), "host": .string(client.address),
-                "producedBytesPerSecond": .number(rate.produced), "fetchedBytesPerSecond": .number(rate.fetched),
+                "clientId": .string(client.id.text), "principal": .string(client.principal.name.text),
+                "host": .string(client.address),
+                "producedBytesPerSecond": .number(rate.produced),
+                "fetchedBytesPerSecond": .number(rate.fetched),
             ]
         }.adding(["missingBrokers": missing])
     }
 
-    private func collect(_ request: DescribeClusterRequest, from brokers: [BrokerID]) throws -> ([DescribeClusterResponse.Statistics], missing: JSON) {
+    private func collect(_ request: DescribeClusterRequest, from brokers: [BrokerID]) throws -> (
+        [DescribeClusterResponse.Statistics], missing: JSON
+    ) {
         try PartitionQueries(call).requireDescribeCluster()
-        let statistics = call.kafka.callEach(request, on: brokers).mapValues(\.statistics).filter { $0.value.timeMs > 0 }
+        let statistics = call.kafka.callEach(request, on: brokers).mapValues(\.statistics).filter {
+            $0.value.timeMs > 0
+        }
         return (Array(statistics.values), .of(brokers.filter { statistics[$0] == nil }.map(\.value)))
     }
 }

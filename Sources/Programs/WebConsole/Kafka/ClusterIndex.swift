@@ -19,7 +19,9 @@ final class ClusterIndex: Sendable {
 
     func sortedTopicNames(in image: ClusterImage) -> [String] {
         names.withLock { cached in
-            if cached?.offset != image.lastOffset { cached = (image.lastOffset, image.topicIDs.keys.sorted().map(\.text)) }
+            if cached?.offset != image.lastOffset {
+                cached = (image.lastOffset, image.topicIDs.keys.sorted().map(\.text))
+            }
             return cached!.names
         }
     }
@@ -39,14 +41,19 @@ final class ClusterIndex: Sendable {
                 for replica in state.replicas { summary.replicas[replica, default: 0] += 1 }
                 summary.leaders[state.leader, default: 0] += 1
             }
-            guard topic.isInternal || partitions.contains(where: { $0.leader == .none || $0.isr.count < $0.replicas.count }) else { continue }
+            guard
+                topic.isInternal
+                    || partitions.contains(where: { $0.leader == .none || $0.isr.count < $0.replicas.count })
+            else { continue }
             var entry = MetadataResponse.MetadataResponseTopic()
             entry.name = topic.name
             entry.partitions = partitions.enumerated().map { index, state in
                 var partition = MetadataResponse.MetadataResponsePartition()
                 (partition.partitionIndex, partition.leaderId) = (Int32(index), state.leader.value)
                 // A replica that a reassignment is still copying is not missing.
-                partition.replicaNodes = state.replicas.filter { state.isr.contains($0) || !state.adding.contains($0) }.map(\.value)
+                partition.replicaNodes = state.replicas.filter {
+                    state.isr.contains($0) || !state.adding.contains($0)
+                }.map(\.value)
                 partition.isrNodes = state.isr.map(\.value)
                 return partition
             }

@@ -42,7 +42,9 @@ final class ConnectionPool: Sendable {
 
     func take(_ key: Key) throws(APIError) -> BrokerSocket {
         try awaitQuota(key)
-        let known = state.withLock { state in state.idle.lastIndex { $0.key == key }.map { state.idle.remove(at: $0).socket } }
+        let known = state.withLock { state in
+            state.idle.lastIndex { $0.key == key }.map { state.idle.remove(at: $0).socket }
+        }
         if let known, !known.isClosed { return known }
         guard let descriptor = reactor.connect(as: key.caller.origin(broker: key.broker)) else {
             throw APIError(503, "NOT_READY", "The broker is stopping, or has no free file descriptor.")
@@ -55,7 +57,8 @@ final class ConnectionPool: Sendable {
         let now = SystemClock.instant()
         let needsSweeper = state.withLock { state in
             if throttleMs > 0 {
-                state.throttledUntil[Quota(principal: key.caller.principal, purpose: key.purpose)] = now.adding(milliseconds: Int64(throttleMs))
+                state.throttledUntil[Quota(principal: key.caller.principal, purpose: key.purpose)] =
+                    now.adding(milliseconds: Int64(throttleMs))
             }
             state.idle.append((key, socket, now))
             if state.idle.count > Self.idleMax { state.idle.removeFirst() }
@@ -77,11 +80,16 @@ final class ConnectionPool: Sendable {
 
     /// Also forgets delays, so that raising a quota ends them. The broker still enforces the rest.
     private func sweepUntilEmpty() {
-        repeat { sleep(10) } while state.withLock({ state in
+        repeat {
+            sleep(10)
+        } while state.withLock({ state in
             let now = SystemClock.instant()
             let expired = state.idle.filter { now >= $0.since.adding(milliseconds: Self.idleMs) }
             state.idle.removeFirst(expired.count)
-            for entry in expired { state.throttledUntil[Quota(principal: entry.key.caller.principal, purpose: entry.key.purpose)] = nil }
+            for entry in expired {
+                state.throttledUntil[
+                    Quota(principal: entry.key.caller.principal, purpose: entry.key.purpose)] = nil
+            }
             state.isSweeping = !state.idle.isEmpty
             return state.isSweeping
         })

@@ -21,12 +21,16 @@ struct GroupLags {
     init(_ positions: [(place: TopicPartition, committed: Int64?)], _ queries: PartitionQueries) throws {
         starts = try queries.offsets(of: Array(Set(positions.map(\.place))), at: PartitionQueries.earliest)
         var wanted: [TopicPartition: Set<Int64>] = [:]
-        for (place, committed) in positions where starts[place] != nil { wanted[place, default: []].insert(committed ?? 0) }
+        for (place, committed) in positions where starts[place] != nil {
+            wanted[place, default: []].insert(committed ?? 0)
+        }
         // The groups that lag most come first.
         let sorted = wanted.mapValues { $0.sorted() }
         for round in 0..<Self.roundsMax {
             let offsets = sorted.compactMapValues { $0.dropFirst(round).first }
-            for (place, result) in try queries.offsets(of: Array(offsets.keys), at: PartitionQueries.latest, timeOf: offsets) {
+            for (place, result) in try queries.offsets(
+                of: Array(offsets.keys), at: PartitionQueries.latest, timeOf: offsets)
+            {
                 if let offset = offsets[place] { results[place, default: [:]][offset] = result }
             }
         }
@@ -36,7 +40,8 @@ struct GroupLags {
     /// Nil if the leader did not respond.
     func lag(in place: TopicPartition, committed: Int64?) -> Lag? {
         let own = results[place]?[committed ?? 0]
-        guard let start = starts[place]?.offset, let end = (own ?? results[place]?.values.first)?.offset else { return nil }
+        guard let start = starts[place]?.offset, let end = (own ?? results[place]?.values.first)?.offset
+        else { return nil }
         let records = max(0, end - max(start, committed ?? 0))
         let age = own.flatMap { $0.timestamp < 0 ? nil : Double(max(0, nowMs - $0.timestamp)) / 1000 }
         return Lag(end: end, records: records, seconds: records == 0 ? 0 : age)

@@ -30,22 +30,32 @@ struct GroupQueries {
     var id: String { call.text("id") ?? call.text("group") ?? "" }
 
     func group(withHistory: Bool = false) throws -> Group {
-        guard let result = try describe([id], withHistory: withHistory)[id.exact] else { throw APIError(.groupIdNotFound, about: "group \(id)") }
+        guard let result = try describe([id], withHistory: withHistory)[id.exact] else {
+            throw APIError(.groupIdNotFound, about: "group \(id)")
+        }
         return try result.get()
     }
 
     func describe(_ ids: [String], withHistory: Bool = false) throws -> [ExactText: Result<Group, APIError>] {
         if ids.isEmpty { return [:] }
-        var (found, newer, classic) = ([ExactText: Result<Group, APIError>](), ConsumerGroupDescribeRequest(), DescribeGroupsRequest())
+        var (found, newer, classic) = (
+            [ExactText: Result<Group, APIError>](), ConsumerGroupDescribeRequest(), DescribeGroupsRequest()
+        )
         (classic.groups, classic.includeRebalances, newer.includeRebalances) = (ids, withHistory, withHistory)
         for group in try call.kafka.callWithRetries(classic).groups {
-            let error = group.errorCode == 0 && group.groupState == "Dead" ? .groupIdNotFound : ErrorCode.of(group.errorCode)
+            let error =
+                group.errorCode == 0 && group.groupState == "Dead"
+                ? .groupIdNotFound : ErrorCode.of(group.errorCode)
             if error == .groupIdNotFound { newer.groupIds.append(group.groupId) }
-            found[group.groupId.exact] = error == .none ? .success(Self.group(group)) : .failure(APIError(error, about: "group \(group.groupId)"))
+            found[group.groupId.exact] =
+                error == .none
+                ? .success(Self.group(group)) : .failure(APIError(error, about: "group \(group.groupId)"))
         }
         for group in newer.groupIds.isEmpty ? [] : try call.kafka.callWithRetries(newer).groups {
             found[group.groupId.exact] =
-                group.errorCode == 0 ? .success(Self.group(group)) : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
+                group.errorCode == 0
+                ? .success(Self.group(group))
+                : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
         }
         return found
     }
@@ -62,10 +72,14 @@ struct GroupQueries {
             var offsets: [TopicPartition: Int64] = [:]
             for topic in group.topics {
                 for partition in topic.partitions where partition.committedOffset >= 0 {
-                    offsets[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = partition.committedOffset
+                    offsets[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] =
+                        partition.committedOffset
                 }
             }
-            found[group.groupId.exact] = group.errorCode == 0 ? .success(offsets) : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
+            found[group.groupId.exact] =
+                group.errorCode == 0
+                ? .success(offsets)
+                : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
         }
     }
 
@@ -73,7 +87,9 @@ struct GroupQueries {
     func findCoordinator() throws {
         var request = FindCoordinatorRequest()
         request.coordinatorKeys = [id]
-        for result in try call.kafka.callWithRetries(request).coordinators { try APIError.check(result.errorCode, about: "group \(id)") }
+        for result in try call.kafka.callWithRetries(request).coordinators {
+            try APIError.check(result.errorCode, about: "group \(id)")
+        }
     }
 
     var hasCoordinators: Bool { call.image.topic(named: TopicName.consumerOffsets) != nil }
@@ -81,22 +97,28 @@ struct GroupQueries {
     private static func group(_ group: ConsumerGroupDescribeResponse.DescribedGroup) -> Group {
         let members = group.members.map { member in
             Member(
-                id: member.memberId, instanceID: member.instanceId, clientID: member.clientId, host: member.clientHost,
-                partitions: member.assignment.topicPartitions.flatMap { topic in topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) } })
+                id: member.memberId, instanceID: member.instanceId, clientID: member.clientId,
+                host: member.clientHost,
+                partitions: member.assignment.topicPartitions.flatMap { topic in
+                    topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) }
+                })
         }
         return Group(
-            id: group.groupId, type: "consumer", state: group.groupState, assignor: group.assignorName, epoch: group.groupEpoch, members: members,
+            id: group.groupId, type: "consumer", state: group.groupState, assignor: group.assignorName,
+            epoch: group.groupEpoch, members: members,
             rebalances: group.rebalances.map { ($0.epoch, $0.time, $0.cause) })
     }
 
     private static func group(_ group: DescribeGroupsResponse.DescribedGroup) -> Group {
         let members = group.members.map { member in
             Member(
-                id: member.memberId, instanceID: member.groupInstanceId, clientID: member.clientId, host: member.clientHost,
+                id: member.memberId, instanceID: member.groupInstanceId, clientID: member.clientId,
+                host: member.clientHost,
                 partitions: group.protocolType == "consumer" ? partitions(in: member.memberAssignment) : [])
         }
         return Group(
-            id: group.groupId, type: "classic", state: group.groupState, assignor: group.protocolData, epoch: nil, members: members,
+            id: group.groupId, type: "classic", state: group.groupState, assignor: group.protocolData,
+            epoch: nil, members: members,
             rebalances: group.rebalances.map { ($0.epoch, $0.time, $0.cause) })
     }
 
@@ -105,7 +127,8 @@ struct GroupQueries {
         var at = 0
         guard let version = try? readInt16(assignment.span.bytes, &at, "version"), version >= 0,
             let parsed = try? ConsumerProtocolAssignment(
-                assignment.span.bytes, &at, version: min(version, ConsumerProtocolAssignment.validVersions.upperBound))
+                assignment.span.bytes, &at,
+                version: min(version, ConsumerProtocolAssignment.validVersions.upperBound))
         else { return [] }
         return parsed.assignedPartitions.filter { TopicName.problem($0.topic) == nil }.flatMap { topic in
             topic.partitions.filter { $0 >= 0 }.map { TopicPartition(topic: topic.topic, partition: $0) }

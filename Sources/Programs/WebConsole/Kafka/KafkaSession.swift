@@ -19,7 +19,8 @@ struct KafkaSession {
 
         func response() throws -> Request.Response {
             let response = try socket.get().receive(responseTo: Request.self, version: version, by: deadline)
-            let throttleMs = (response as? ProduceResponse)?.throttleTimeMs ?? (response as? FetchResponse)?.throttleTimeMs
+            let throttleMs =
+                (response as? ProduceResponse)?.throttleTimeMs ?? (response as? FetchResponse)?.throttleTimeMs
             pool.give(try socket.get(), key, throttleMs: throttleMs ?? 0)
             return response
         }
@@ -35,10 +36,15 @@ struct KafkaSession {
 
     init(_ caller: APIAccess.Caller, _ pool: ConnectionPool) { (self.caller, self.pool) = (caller, pool) }
 
-    func send<Request: RequestMessage>(_ request: Request, to broker: BrokerID? = nil, timeoutMs: Int64 = 15_000) -> Pending<Request> {
-        let purpose: ConnectionPool.Purpose = request is ProduceRequest ? .produce : request is FetchRequest ? .fetch : .admin
+    func send<Request: RequestMessage>(
+        _ request: Request, to broker: BrokerID? = nil, timeoutMs: Int64 = 15_000
+    ) -> Pending<Request> {
+        let purpose: ConnectionPool.Purpose =
+            request is ProduceRequest ? .produce : request is FetchRequest ? .fetch : .admin
         let key = ConnectionPool.Key(caller: caller, purpose: purpose, broker: broker)
-        let (version, deadline) = (Self.version(of: Request.apiKey), SystemClock.instant().adding(milliseconds: timeoutMs))
+        let (version, deadline) = (
+            Self.version(of: Request.apiKey), SystemClock.instant().adding(milliseconds: timeoutMs)
+        )
         let socket = Result { () throws(APIError) in
             let socket = try pool.take(key)
             try socket.send(request, version: version, by: deadline)
@@ -47,7 +53,9 @@ struct KafkaSession {
         return Pending(socket: socket, key: key, pool: pool, version: version, deadline: deadline)
     }
 
-    func call<Request: RequestMessage>(_ request: Request, to broker: BrokerID? = nil) throws -> Request.Response {
+    func call<Request: RequestMessage>(_ request: Request, to broker: BrokerID? = nil) throws
+        -> Request.Response
+    {
         try send(request, to: broker).response()
     }
 
@@ -57,20 +65,25 @@ struct KafkaSession {
         while true {
             let response = try call(request)
             var isTransient = false
-            response.forEachErrorCode(version: Self.version(of: Request.apiKey)) { isTransient = isTransient || Self.transient.contains(.of($0)) }
+            response.forEachErrorCode(version: Self.version(of: Request.apiKey)) {
+                isTransient = isTransient || Self.transient.contains(.of($0))
+            }
             guard isTransient, SystemClock.instant() < deadline else { return response }
             usleep(50_000)
         }
     }
 
     /// In parallel. Brokers that do not respond in time are missing from the result.
-    func callEach<Request: RequestMessage>(_ request: Request, on brokers: [BrokerID], timeoutMs: Int64 = detailTimeoutMs) -> [BrokerID: Request.Response] {
+    func callEach<Request: RequestMessage>(
+        _ request: Request, on brokers: [BrokerID], timeoutMs: Int64 = detailTimeoutMs
+    ) -> [BrokerID: Request.Response] {
         let pending = brokers.map { ($0, send(request, to: $0, timeoutMs: timeoutMs)) }
         return pending.reduce(into: [:]) { $0[$1.0] = try? $1.1.response() }
     }
 
     static let transient: Set<ErrorCode> = [
-        .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notLeaderOrFollower, .leaderNotAvailable, .offsetNotAvailable,
+        .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notLeaderOrFollower,
+        .leaderNotAvailable, .offsetNotAvailable,
     ]
 
     /// The latest, except where that identifies topics only by id.

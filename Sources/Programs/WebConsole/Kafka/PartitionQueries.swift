@@ -34,8 +34,11 @@ struct PartitionQueries {
     /// - Parameter name: default: the one in the path.
     func topic(_ name: String? = nil) throws -> Topic {
         let name = name ?? call.text("topic") ?? ""
-        guard let topic = try metadata(of: [name]).first else { throw APIError(.unknownTopicOrPartition, about: "topic \(name)") }
-        let message = topic.errorCode == ErrorCode.invalidTopicException.rawValue ? TopicName.problem(name) : nil
+        guard let topic = try metadata(of: [name]).first else {
+            throw APIError(.unknownTopicOrPartition, about: "topic \(name)")
+        }
+        let message =
+            topic.errorCode == ErrorCode.invalidTopicException.rawValue ? TopicName.problem(name) : nil
         try APIError.check(topic.errorCode, message, about: "topic \(name)")
         return topic
     }
@@ -45,13 +48,15 @@ struct PartitionQueries {
     ///   - timeOf: also returns the timestamps of the records at these offsets.
     ///   - isRequired: waits longer, and retries during an election.
     func offsets(
-        of places: [TopicPartition], at timestamp: Int64, isCommitted: Bool = false, timeOf: [TopicPartition: Int64] = [:],
+        of places: [TopicPartition], at timestamp: Int64, isCommitted: Bool = false,
+        timeOf: [TopicPartition: Int64] = [:],
         isRequired: Bool = false
     ) throws -> Offsets {
         // One request for each leader, so that a silent one does not hide the others.
         let image = call.image
         let byLeader = Dictionary(grouping: places) { place in
-            image.topicIDs[place.topic.exact].flatMap { image.partition($0, place.partition)?.leader } ?? .none
+            image.topicIDs[place.topic.exact].flatMap { image.partition($0, place.partition)?.leader }
+                ?? .none
         }
         let requests = byLeader.filter { $0.key != .none }.values.map { places in
             var request = ListOffsetsRequest()
@@ -72,7 +77,9 @@ struct PartitionQueries {
         let responses =
             isRequired
             ? try requests.map(call.kafka.callWithRetries)
-            : requests.map { call.kafka.send($0, timeoutMs: KafkaSession.detailTimeoutMs) }.compactMap { try? $0.response() }
+            : requests.map { call.kafka.send($0, timeoutMs: KafkaSession.detailTimeoutMs) }.compactMap {
+                try? $0.response()
+            }
         var found: Offsets = [:]
         for topic in responses.flatMap(\.topics) {
             for partition in topic.partitions where partition.errorCode == 0 {
@@ -84,7 +91,9 @@ struct PartitionQueries {
 
     /// The size of each replica on a running broker. Empty without permission.
     /// - Parameter places: nil for all.
-    func sizes(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs) -> [TopicPartition: [BrokerID: Int64]] {
+    func sizes(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs)
+        -> [TopicPartition: [BrokerID: Int64]]
+    {
         guard places?.isEmpty != true, call.allows(Access(.describe, .cluster)) else { return [:] }
         var request = DescribeLogDirsRequest()
         request.topics = places.map { places in
@@ -98,7 +107,9 @@ struct PartitionQueries {
         for (broker, response) in call.kafka.callEach(request, on: runningBrokers, timeoutMs: timeoutMs) {
             for topic in response.results.flatMap(\.topics) {
                 for partition in topic.partitions where !partition.isFutureKey {
-                    sizes[TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: [:]][broker] = partition.partitionSize
+                    sizes[
+                        TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: [:]][
+                            broker] = partition.partitionSize
                 }
             }
         }
@@ -122,11 +133,16 @@ struct PartitionQueries {
 }
 
 extension MetadataResponse.MetadataResponseTopic {
-    var places: [TopicPartition] { partitions.map { TopicPartition(topic: name ?? "", partition: $0.partitionIndex) }.sorted() }
+    var places: [TopicPartition] {
+        partitions.map { TopicPartition(topic: name ?? "", partition: $0.partitionIndex) }.sorted()
+    }
 
     func place(_ partition: Int64) throws -> TopicPartition {
         guard partition < partitions.count else {
-            throw APIError(.unknownTopicOrPartition, "It has no partition \(partition); the last is \(partitions.count - 1).", about: "topic \(name ?? "")")
+            throw APIError(
+                .unknownTopicOrPartition,
+                "It has no partition \(partition); the last is \(partitions.count - 1).",
+                about: "topic \(name ?? "")")
         }
         return TopicPartition(topic: name ?? "", partition: Int32(partition))
     }

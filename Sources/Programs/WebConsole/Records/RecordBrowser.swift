@@ -36,18 +36,26 @@ struct RecordBrowser {
     private var unavailable: [Int32: Int64?] = [:]
     private var scanned: (records: Int, bytes: Int) = (0, 0)
     private var isThrottled: Bool = false
+    /// A leader changed during the read. The response has a cursor, with which the client gets the rest.
+    private var hasLostPartition: Bool = false
 
     init(_ call: APICall) throws {
-        if call.integer("offset") != nil, call.integer("timestamp") != nil { throw APIError.invalid("Give either offset or timestamp.") }
+        if call.integer("offset") != nil, call.integer("timestamp") != nil {
+            throw APIError.invalid("Give either offset or timestamp.")
+        }
         (source, format) = (try RecordSource(call), RecordJSON(call))
         (isBackwards, limit) = (call.text("order") == "newest", Int(call.integer("limit") ?? 100))
         try source.requireReadPermission()
-        let (starts, ends) = (try source.offsets(at: PartitionQueries.earliest), try source.offsets(at: PartitionQueries.latest))
+        let (starts, ends) = (
+            try source.offsets(at: PartitionQueries.earliest), try source.offsets(at: PartitionQueries.latest)
+        )
         let resumed = try call.text("cursor").map(source.positions) ?? [:]
         // Backwards, a position is the offset after the first record to return.
         let step: Int64 = isBackwards ? 1 : 0
         var byTime: [Int32: Int64]?
-        if let time = call.integer("timestamp"), resumed.count < source.partitions.count { byTime = try source.offsets(at: time + step) }
+        if let time = call.integer("timestamp"), resumed.count < source.partitions.count {
+            byTime = try source.offsets(at: time + step)
+        }
         deadline = SystemClock.instant().adding(milliseconds: Self.scanMs)
         for partition in source.partitions {
             guard let start = starts[partition], let end = ends[partition].map({ max(start, $0) }),
@@ -56,9 +64,12 @@ struct RecordBrowser {
                 unavailable[partition] = .some(resumed[partition])
                 continue
             }
-            let sought = byTime?[partition].map { $0 < 0 ? end : $0 } ?? call.integer("offset").map { $0 + step }
+            let sought =
+                byTime?[partition].map { $0 < 0 ? end : $0 } ?? call.integer("offset").map { $0 + step }
             let position = min(max(resumed[partition] ?? sought ?? (isBackwards ? end : start), start), end)
-            readers[partition] = Reader(unread: isBackwards ? start..<position : position..<end, window: Int64(limit / source.partitions.count + 1))
+            readers[partition] = Reader(
+                unread: isBackwards ? start..<position : position..<end,
+                window: Int64(limit / source.partitions.count + 1))
         }
         if readers.isEmpty { throw APIError(.leaderNotAvailable, about: "topic \(source.name)") }
     }
@@ -72,36 +83,51 @@ struct RecordBrowser {
                 try scan(waiting, wanted: limit - items.count)
                 continue
             }
-            let heads = readers.compactMap { partition, reader in reader.matches.first.map { (timestamp: $0.timestamp, partition: partition) } }
-            guard let head = isBackwards ? heads.max(by: <) : heads.min(by: <), let match = readers[head.partition]?.matches.popFirst() else { break }
+            let heads = readers.compactMap { partition, reader in
+                reader.matches.first.map { (timestamp: $0.timestamp, partition: partition) }
+            }
+            guard let head = isBackwards ? heads.max(by: <) : heads.min(by: <),
+                let match = readers[head.partition]?.matches.popFirst()
+            else { break }
             items.append(match.json)
             bytes += match.bytes
         }
-        let isAtEnd = readers.values.allSatisfy { $0.matches.isEmpty && $0.unread.isEmpty }
+        let isAtEnd =
+            !hasLostPartition && readers.values.allSatisfy { $0.matches.isEmpty && $0.unread.isEmpty }
         var positions = unavailable.compactMapValues { $0 }
         for (partition, reader) in readers {
             positions[partition] =
-                isBackwards ? reader.matches.first.map { $0.offset + 1 } ?? reader.unread.upperBound : reader.matches.first?.offset ?? reader.unread.lowerBound
+                isBackwards
+                ? reader.matches.first.map { $0.offset + 1 } ?? reader.unread.upperBound
+                : reader.matches.first?.offset ?? reader.unread.lowerBound
         }
         return [
             "items": .array(items), "next": isAtEnd ? .null : .string(source.cursor(of: positions)),
-            "stoppedBy": .string(isAtEnd ? "end" : items.count == limit ? "limit" : "budget"), "scannedRecords": .of(scanned.records),
+            "stoppedBy": .string(isAtEnd ? "end" : items.count == limit ? "limit" : "budget"),
+            "scannedRecords": .of(scanned.records),
             "scannedBytes": .of(scanned.bytes), "unavailablePartitions": .of(unavailable.keys.sorted()),
         ]
     }
 
-    private var hasBudget: Bool { !isThrottled && scanned.bytes < Self.scanBytesMax && SystemClock.instant() < deadline }
+    private var hasBudget: Bool {
+        !isThrottled && scanned.bytes < Self.scanBytesMax && SystemClock.instant() < deadline
+    }
 
     private mutating func scan(_ waiting: [Int32: Reader], wanted: Int) throws {
-        let starts = waiting.mapValues { isBackwards ? max($0.unread.lowerBound, $0.unread.upperBound - $0.window) : $0.unread.lowerBound }
+        let starts = waiting.mapValues {
+            isBackwards ? max($0.unread.lowerBound, $0.unread.upperBound - $0.window) : $0.unread.lowerBound
+        }
         let fetched = try source.fetch(starts, before: waiting.mapValues(\.unread.upperBound))
         isThrottled = fetched.isThrottled
         let isEmpty = !isThrottled && fetched.chunks.values.allSatisfy(\.bytes.isEmpty)
         for (partition, var reader) in waiting {
-            guard let chunk = fetched.chunks[partition] else {
+            // A new leader's high watermark may lag.
+            guard let chunk = fetched.chunks[partition],
+                !chunk.bytes.isEmpty || chunk.highWatermark.value >= reader.unread.upperBound
+            else {
                 if isThrottled { continue }
                 unavailable[partition] = isBackwards ? reader.unread.upperBound : reader.unread.lowerBound
-                readers[partition] = nil
+                (readers[partition], hasLostPartition) = (nil, true)
                 continue
             }
             // Another partition's batch may have taken the room. If none did, compaction has removed the rest.
@@ -118,12 +144,16 @@ struct RecordBrowser {
         }
     }
 
-    private mutating func scanBackwards(_ chunk: FetchedChunk, fetchedEnd: Int64, _ reader: inout Reader, wanted: Int) throws {
+    private mutating func scanBackwards(
+        _ chunk: FetchedChunk, fetchedEnd: Int64, _ reader: inout Reader, wanted: Int
+    ) throws {
         let end = reader.unread.upperBound
         let next = try collect(chunk, into: &reader, countMax: .max)
         guard fetchedEnd >= end, next >= chunk.next.value else {
             // The window is more than one fetch or one response holds.
-            (reader.matches, reader.window) = ([], max(1, min(next - chunk.from.value, (end - chunk.from.value) / 2)))
+            (reader.matches, reader.window) = (
+                [], max(1, min(next - chunk.from.value, (end - chunk.from.value) / 2))
+            )
             return
         }
         if reader.matches.count < wanted { reader.window = min(2 * reader.window, 1 << 40) }
@@ -133,16 +163,23 @@ struct RecordBrowser {
 
     /// Takes at least one record.
     /// - Returns: the offset to continue at.
-    private mutating func collect(_ chunk: FetchedChunk, into reader: inout Reader, countMax: Int) throws -> Int64 {
+    private mutating func collect(_ chunk: FetchedChunk, into reader: inout Reader, countMax: Int) throws
+        -> Int64
+    {
         let (format, bytesMax) = (format, Self.responseBytesMax / (isBackwards ? 1 : readers.count))
         var (matches, kept, records, bytes) = (ArraySlice<Match>(), 0, 0, 0)
         let next = try RecordSource.walk(chunk) { record, payload in
             guard matches.count < countMax, kept < bytesMax, bytes < Self.scanBytesMax else { return false }
             records += 1
-            bytes += 8 + (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0) + record.view.headers.count
+            bytes +=
+                8 + (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0)
+                + record.view.headers.count
             guard format.matches(record.view, payload) else { return true }
             let (json, size) = format.json(of: record, in: chunk.place, payload)
-            matches.append(Match(offset: record.offset.value, timestamp: record.timestamp.milliseconds, json: json, bytes: size))
+            matches.append(
+                Match(
+                    offset: record.offset.value, timestamp: record.timestamp.milliseconds, json: json,
+                    bytes: size))
             kept += size
             return true
         }

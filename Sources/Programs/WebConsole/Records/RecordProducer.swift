@@ -17,7 +17,8 @@ struct RecordProducer {
 
     func produce() throws -> HTTPServer.Answer {
         guard call.body["records"] == nil || call.body.members.count == 1 else {
-            throw APIError.invalid("The body has both records and the fields of one record. Send one or the other.")
+            throw APIError.invalid(
+                "The body has both records and the fields of one record. Send one or the other.")
         }
         let topic = try PartitionQueries(call).topic()
         let nowMs = SystemClock.timestamp().milliseconds
@@ -32,15 +33,21 @@ struct RecordProducer {
             }
             let key = try Self.bytes("key", of: record, at: place)
             let chosen = try record["partition"]?.integer.map { try topic.place($0).partition }
-            let index = chosen ?? key.map { partition(ofKey: $0, count: topic.partitions.count) } ?? anyPartition
+            let index =
+                chosen ?? key.map { partition(ofKey: $0, count: topic.partitions.count) } ?? anyPartition
             let timestamp = record["timestamp"]?.integer ?? nowMs
-            let (value, headers) = (try Self.bytes("value", of: record, at: place), try Self.headers(of: record, at: place))
+            let (value, headers) = (
+                try Self.bytes("value", of: record, at: place), try Self.headers(of: record, at: place)
+            )
             entries.append((index, Int64(batches[index]?.recordCount ?? 0), timestamp))
-            batches[index, default: BatchBuilder()].append(timestamp: timestamp, key: key, value: value, headers: headers)
+            batches[index, default: BatchBuilder()].append(
+                timestamp: timestamp, key: key, value: value, headers: headers)
         }
         let outcomes = try send(batches, to: topic.topicId)
         let errors = outcomes.filter { $0.value.errorCode != 0 }.mapValues { outcome in
-            APIError(.of(outcome.errorCode), Self.reason(of: outcome), about: "partition \(topic.name ?? "")-\(outcome.index)")
+            APIError(
+                .of(outcome.errorCode), Self.reason(of: outcome),
+                about: "partition \(topic.name ?? "")-\(outcome.index)")
         }
         if errors.count == batches.count, let error = errors[entries[0].partition] { throw error }
         let items = entries.map { entry -> JSON in
@@ -48,7 +55,10 @@ struct RecordProducer {
                 return ["partition": .of(entry.partition), "error": errors[entry.partition]?.json ?? .null]
             }
             let timestamp = outcome.logAppendTimeMs >= 0 ? outcome.logAppendTimeMs : entry.timestamp
-            return ["partition": .of(entry.partition), "offset": .int(outcome.baseOffset + entry.index), "timestamp": .int(timestamp)]
+            return [
+                "partition": .of(entry.partition), "offset": .int(outcome.baseOffset + entry.index),
+                "timestamp": .int(timestamp),
+            ]
         }
         return .json(["items": .array(items)], status: errors.isEmpty ? 200 : 207)
     }
@@ -65,7 +75,9 @@ struct RecordProducer {
         try awaitLeaders(of: Array(batches.keys))
         var request = ProduceRequest()
         (request.acks, request.timeoutMs, request.topicData) = (-1, KafkaSession.changeTimeoutMs, [data])
-        return try call.kafka.call(request).responses.flatMap(\.partitionResponses).reduce(into: [:]) { $0[$1.index] = $1 }
+        return try call.kafka.call(request).responses.flatMap(\.partitionResponses).reduce(into: [:]) {
+            $0[$1.index] = $1
+        }
     }
 
     /// A topic that was just created is not yet known to all its leaders.
@@ -74,30 +86,50 @@ struct RecordProducer {
         guard let created = call.image.topic(named: name)?.created.milliseconds else { return }
         let places = partitions.map { TopicPartition(topic: name, partition: $0) }
         for _ in 0..<100 where abs(SystemClock.timestamp().milliseconds - created) < 10_000 {
-            if try PartitionQueries(call).offsets(of: places, at: PartitionQueries.latest).count == places.count { return }
+            if try PartitionQueries(call).offsets(of: places, at: PartitionQueries.latest).count
+                == places.count
+            {
+                return
+            }
             usleep(30_000)
         }
     }
 
     private static func reason(of outcome: Outcome) -> String? {
         let reason = outcome.recordErrors.first?.batchIndexErrorMessage ?? outcome.errorMessage
-        guard [.requestTimedOut, .notLeaderOrFollower, .notEnoughReplicasAfterAppend].contains(ErrorCode.of(outcome.errorCode)) else { return reason }
-        return "The records were not acknowledged, but may have been stored. \(reason ?? "Check the cluster's health.")"
+        if ErrorCode.of(outcome.errorCode) == .messageTooLarge {
+            return
+                "A request's records for one partition form one batch. Send fewer at once, or raise max.message.bytes. \(reason ?? "")"
+        }
+        guard
+            [.requestTimedOut, .notLeaderOrFollower, .notEnoughReplicasAfterAppend].contains(
+                ErrorCode.of(outcome.errorCode))
+        else { return reason }
+        return
+            "The records were not acknowledged, but may have been stored. \(reason ?? "Check the cluster's health.")"
     }
 
     private static func headers(of record: JSON, at place: String) throws -> [BatchBuilder.Header] {
         try (record["headers"]?.items ?? []).map { header in
             // A read returns an approximate name beside the exact one.
             let exact = header["nameBase64"].map { JSON.object([("nameBase64", $0)]) } ?? header
-            guard let name = try bytes("name", of: exact, at: "A header of \(place)") else { throw APIError.invalid("A header of \(place) has no name.") }
+            guard let name = try bytes("name", of: exact, at: "A header of \(place)") else {
+                throw APIError.invalid("A header of \(place) has no name.")
+            }
             return (name, try bytes("value", of: header, at: "A header of \(place)"))
         }
     }
 
     private static func bytes(_ name: String, of object: JSON, at place: String) throws -> [UInt8]? {
-        guard let encoded = object[name + "Base64"]?.string else { return object[name]?.string.map { Array($0.utf8) } }
-        guard object[name]?.string == nil else { throw APIError.invalid("\(place) has both \(name) and \(name)Base64. Remove one.") }
-        guard let bytes = Base64.decode(encoded) else { throw APIError.invalid("\(place): \(name)Base64 must be standard Base64, with padding.") }
+        guard let encoded = object[name + "Base64"]?.string else {
+            return object[name]?.string.map { Array($0.utf8) }
+        }
+        guard object[name]?.string == nil else {
+            throw APIError.invalid("\(place) has both \(name) and \(name)Base64. Remove one.")
+        }
+        guard let bytes = Base64.decode(encoded) else {
+            throw APIError.invalid("\(place): \(name)Base64 must be standard Base64, with padding.")
+        }
         return bytes
     }
 }

@@ -12,7 +12,7 @@ struct RecordSource {
     }
 
     static let partitionsMax: Int = 500
-    private static let batchBytesMax: Int = 64 << 20
+    private static let batchBytesMax: Int = 128 << 20
 
     let name: String
     /// Ascending, and without gaps.
@@ -24,9 +24,13 @@ struct RecordSource {
     init(_ call: APICall) throws {
         let topic = try PartitionQueries(call).topic()
         (self.call, name, id) = (call, topic.name ?? "", topic.topicId)
-        partitions = try call.integer("partition").map { [try topic.place($0).partition] } ?? topic.places.map(\.partition)
+        partitions =
+            try call.integer("partition").map { [try topic.place($0).partition] }
+            ?? topic.places.map(\.partition)
         guard partitions.count <= Self.partitionsMax else {
-            throw APIError.invalid("Topic \(name) has more than \(Self.partitionsMax) partitions. Choose one with the parameter partition.")
+            throw APIError.invalid(
+                "Topic \(name) has more than \(Self.partitionsMax) partitions. Choose one with the parameter partition."
+            )
         }
     }
 
@@ -35,7 +39,8 @@ struct RecordSource {
     /// Without the partitions that are unavailable.
     func offsets(at timestamp: Int64) throws -> [Int32: Int64] {
         let places = partitions.map { TopicPartition(topic: name, partition: $0) }
-        let found = try PartitionQueries(call).offsets(of: places, at: timestamp, isCommitted: isCommitted, isRequired: true)
+        let found = try PartitionQueries(call).offsets(
+            of: places, at: timestamp, isCommitted: isCommitted, isRequired: true)
         return Dictionary(uniqueKeysWithValues: found.map { ($0.key.partition, $0.value.offset) })
     }
 
@@ -43,9 +48,14 @@ struct RecordSource {
     func requireReadPermission() throws { _ = try fetch([partitions[0]: .max]) }
 
     /// - Parameter ends: records from these offsets on are left out.
-    func fetch(_ positions: [Int32: Int64], before ends: [Int32: Int64] = [:], waitMs: Int32 = 0, bytesMax: Int = 4 << 20) throws -> Fetched {
+    func fetch(
+        _ positions: [Int32: Int64], before ends: [Int32: Int64] = [:], waitMs: Int32 = 0,
+        bytesMax: Int = 4 << 20
+    ) throws -> Fetched {
         var (request, topic) = (FetchRequest(), FetchRequest.FetchTopic())
-        (request.maxWaitMs, request.minBytes, request.maxBytes, request.isolationLevel) = (waitMs, 1, Int32(bytesMax), isCommitted ? 1 : 0)
+        (request.maxWaitMs, request.minBytes, request.maxBytes, request.isolationLevel) = (
+            waitMs, 1, Int32(bytesMax), isCommitted ? 1 : 0
+        )
         topic.topicId = id
         // Only the first partition is sure to get a batch that exceeds the limits.
         topic.partitions = positions.shuffled().map { index, offset in
@@ -66,9 +76,13 @@ struct RecordSource {
                 continue
             }
             fetched.chunks[index] = FetchedChunk(
-                place: TopicPartition(topic: name, partition: index), bytes: Self.wholeBatches(part.records ?? []), from: Offset(from),
-                before: ends[index].map { Offset($0) }, highWatermark: Offset(isCommitted ? part.lastStableOffset : part.highWatermark),
-                aborted: (part.abortedTransactions ?? []).map { FetchedPartition.Aborted(producerID: $0.producerId, firstOffset: Offset($0.firstOffset)) })
+                place: TopicPartition(topic: name, partition: index),
+                bytes: Self.wholeBatches(part.records ?? []), from: Offset(from),
+                before: ends[index].map { Offset($0) },
+                highWatermark: Offset(isCommitted ? part.lastStableOffset : part.highWatermark),
+                aborted: (part.abortedTransactions ?? []).map {
+                    FetchedPartition.Aborted(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
+                })
         }
         return fetched
     }
@@ -78,33 +92,45 @@ struct RecordSource {
     static func walk(_ chunk: FetchedChunk, _ visit: (FetchedChunk.Record, RawSpan) -> Bool) throws -> Int64 {
         var next = chunk.next
         do throws(RecordError) {
-            try chunk.forEachRecord(decompressedBytesMax: batchBytesMax) { record, payload throws(RecordError) in
+            try chunk.forEachRecord(decompressedBytesMax: batchBytesMax) {
+                record, payload throws(RecordError) in
                 if visit(record, payload) { return true }
                 next = record.offset
                 return false
             }
         } catch {
-            throw APIError(422, "UNREADABLE_BATCH", "A batch of \(chunk.place) from offset \(chunk.from) on cannot be read: \(error). Start at a later offset.")
+            throw APIError(
+                422, "UNREADABLE_BATCH",
+                "A batch of \(chunk.place) from offset \(chunk.from) on cannot be read: \(error). Start at a later offset."
+            )
         }
         return next.value
     }
 
+    private var scope: String { "\(id)" + (call.integer("partition").map { "~\($0)" } ?? "") }
+
     /// The positions of all partitions as one token. An unknown one is empty.
     func cursor(of positions: [Int32: Int64]) -> String {
-        (["\(id)"] + partitions.map { positions[$0].map(String.init) ?? "" }).joined(separator: ".")
+        ([scope] + partitions.map { positions[$0].map(String.init) ?? "" }).joined(separator: ".")
     }
 
     func positions(in cursor: String) throws -> [Int32: Int64] {
         let parts = cursor.split(separator: ".", omittingEmptySubsequences: false)
-        guard parts[0] == "\(id)", parts.count - 1 <= partitions.count, parts.dropFirst().allSatisfy({ $0.isEmpty || Int64($0) ?? -1 >= 0 }) else {
-            throw APIError.invalid("The cursor is not from a read of these partitions, or the topic was re-created. Start again without it.")
+        guard parts[0] == scope, parts.count - 1 <= partitions.count,
+            parts.dropFirst().allSatisfy({ $0.isEmpty || Int64($0) ?? -1 >= 0 })
+        else {
+            throw APIError.invalid(
+                "The cursor is not from a read of these partitions, or the topic was re-created. Start again without it."
+            )
         }
         return zip(partitions, parts.dropFirst()).reduce(into: [:]) { $0[$1.0] = Int64($1.1) }
     }
 
     private static func wholeBatches(_ bytes: [UInt8]) -> [UInt8] {
         var end = 0
-        while let header = try? BatchHeader(bytes.span.bytes, at: end), end + header.sizeInBytes <= bytes.count { end += header.sizeInBytes }
+        while let header = try? BatchHeader(bytes.span.bytes, at: end),
+            end + header.sizeInBytes <= bytes.count
+        { end += header.sizeInBytes }
         return end == bytes.count ? bytes : Array(bytes[..<end])
     }
 }

@@ -16,14 +16,16 @@ struct RecordTail {
     private var source: RecordSource
     /// A partition that has had no leader yet is missing.
     private var positions: [Int32: Int64]
-    private let initial: Int64
+    /// Where such a partition starts: at its first record since the tail was opened, or at its earliest.
+    private let fallback: Int64
     private var events: [UInt8] = []
 
     init(_ call: APICall) throws {
         (self.call, format, source) = (call, RecordJSON(call), try RecordSource(call))
         try source.requireReadPermission()
-        initial = call.text("from") == "earliest" ? PartitionQueries.earliest : PartitionQueries.latest
-        positions = try source.offsets(at: initial)
+        let isFromStart = call.text("from") == "earliest"
+        fallback = isFromStart ? PartitionQueries.earliest : SystemClock.timestamp().milliseconds
+        positions = try source.offsets(at: isFromStart ? PartitionQueries.earliest : PartitionQueries.latest)
         if let id = call.request.headers["last-event-id"].first, !id.isEmpty {
             // Partitions that were added since then start at 0.
             for partition in source.partitions.dropFirst(id.count { $0 == "." }) { positions[partition] = 0 }
@@ -40,40 +42,54 @@ struct RecordTail {
             while flush(to: stream) {
                 do {
                     if SystemClock.instant() >= nextCheck {
-                        nextCheck = SystemClock.instant().adding(milliseconds: Self.checkMs)
                         try checkAccess()
+                        nextCheck = SystemClock.instant().adding(milliseconds: Self.checkMs)
                         // Keeps proxies from closing the connection.
                         events += ":\n\n".utf8
                         try refresh()
                     }
                     if let backlog = call.integer("maxBacklog") { try skip(keeping: backlog) }
                     try fetch(into: stream)
-                } catch let error as APIError where ["QUOTA_EXCEEDED", "REQUEST_TIMED_OUT", "TOO_MANY_LOGINS"].contains(error.code) {
+                } catch let error where [429, 504].contains(WebConsole.response(to: error).status) {
                     usleep(250_000)
                 }
             }
         } catch {
-            stream.write(events + "event: error\ndata: ".utf8 + WebConsole.response(to: error).body + "\n".utf8)
+            stream.write(
+                events + "event: error\ndata: ".utf8 + WebConsole.response(to: error).body + "\n".utf8)
         }
         stream.end()
     }
 
     private mutating func refresh() throws {
         let current = try RecordSource(call)
-        guard current.isSameTopic(as: source) else { throw APIError(.unknownTopicId, "It was deleted and created again.", about: "topic \(source.name)") }
+        guard current.isSameTopic(as: source) else {
+            throw APIError(
+                .unknownTopicId, "It was deleted and created again.", about: "topic \(source.name)")
+        }
         for partition in current.partitions.dropFirst(source.partitions.count) { positions[partition] = 0 }
         source = current
-        if positions.count < source.partitions.count { positions.merge(try source.offsets(at: initial)) { known, _ in known } }
+        guard positions.count < source.partitions.count else { return }
+        // In this order, so that no record can arrive between "none since then" and the end.
+        let ends = try source.offsets(at: PartitionQueries.latest)
+        for (partition, offset) in try source.offsets(at: fallback) where positions[partition] == nil {
+            positions[partition] = offset < 0 ? ends[partition] : offset
+        }
     }
 
-    /// Each partition keeps its share of the backlog.
+    /// Each partition keeps its share of the backlog, and at least a record and its transaction marker.
     private mutating func skip(keeping backlog: Int64) throws {
         usleep(250_000)
         let ends = try source.offsets(at: PartitionQueries.latest)
-        let lags = ends.reduce(into: [Int32: Int64]()) { $0[$1.key] = max(0, $1.value - (positions[$1.key] ?? $1.value)) }
+        let lags = ends.reduce(into: [Int32: Int64]()) {
+            $0[$1.key] = max(0, $1.value - (positions[$1.key] ?? $1.value))
+        }
         let total = lags.values.reduce(0.0) { $0 + Double($1) }
         guard total > Double(backlog) else { return }
-        move(to: lags.filter { $0.value > 0 }.reduce(into: [:]) { $0[$1.key] = ends[$1.key]! - max(1, Int64(Double(backlog) * Double($1.value) / total)) })
+        move(
+            to: lags.filter { $0.value > 2 }.reduce(into: [:]) {
+                $0[$1.key] = ends[$1.key]! - max(2, Int64(Double(backlog) * Double($1.value) / total))
+            })
     }
 
     private mutating func move(to targets: [Int32: Int64]) {
@@ -99,9 +115,15 @@ struct RecordTail {
         }
         if fetched.errors.values.contains(.offsetOutOfRange) {
             // Retention has passed the position, or the log was truncated.
-            let (starts, ends) = (try source.offsets(at: PartitionQueries.earliest), try source.offsets(at: PartitionQueries.latest))
+            let (starts, ends) = (
+                try source.offsets(at: PartitionQueries.earliest),
+                try source.offsets(at: PartitionQueries.latest)
+            )
             let lost = positions.filter { fetched.errors[$0.key] == .offsetOutOfRange }
-            move(to: lost.reduce(into: [:]) { $0[$1.key] = max(starts[$1.key] ?? 0, min($1.value, ends[$1.key] ?? $1.value)) })
+            move(
+                to: lost.reduce(into: [:]) {
+                    $0[$1.key] = max(starts[$1.key] ?? 0, min($1.value, ends[$1.key] ?? $1.value))
+                })
         }
         // A fetch with an error returns at once.
         if !fetched.errors.isEmpty || fetched.isThrottled { usleep(100_000) }

@@ -25,9 +25,13 @@ struct APICall {
 
     /// The page that the parameters `search`, `cursor` and `limit` select.
     /// - Parameter key: unique. A cursor is a key, so that paging neither skips nor repeats items when others change.
-    func page<Item>(_ items: [Item], isSorted: Bool = false, key: (Item) -> String, searching: ((Item) -> String)? = nil) -> Page<Item> {
+    func page<Item>(
+        _ items: [Item], isSorted: Bool = false, key: (Item) -> String, searching: ((Item) -> String)? = nil
+    ) -> Page<Item> {
         var items = items
-        if let search = text("search").map(TextSearch.init) { items = items.filter { search.isFound(in: searching?($0) ?? key($0)) } }
+        if let search = text("search").map(TextSearch.init) {
+            items = items.filter { search.isFound(in: searching?($0) ?? key($0)) }
+        }
         if !isSorted { items = items.map { (key($0).exact, $0) }.sorted { $0.0 < $1.0 }.map(\.1) }
         let (cursor, limit) = ((text("cursor") ?? "").exact, Int(integer("limit") ?? 100))
         let start = items.firstIndex { key($0).exact >= cursor } ?? items.count
@@ -35,7 +39,8 @@ struct APICall {
         return Page(
             items: Array(items[start..<end]),
             navigation: [
-                "total": .of(items.count), "position": .of(start), "next": end < items.count ? .string(key(items[end])) : .null,
+                "total": .of(items.count), "position": .of(start),
+                "next": end < items.count ? .string(key(items[end])) : .null,
                 "previous": start == 0 ? .null : .string(start <= limit ? "" : key(items[start - limit])),
             ])
     }
@@ -45,7 +50,9 @@ struct Page<Item> {
     let items: [Item]
     let navigation: JSON
 
-    func json(_ describe: (Item) throws -> JSON) rethrows -> JSON { JSON.object([("items", .array(try items.map(describe)))]).adding(navigation) }
+    func json(_ describe: (Item) throws -> JSON) rethrows -> JSON {
+        JSON.object([("items", .array(try items.map(describe)))]).adding(navigation)
+    }
 }
 
 /// Sorts like the number.
@@ -56,7 +63,9 @@ func sortKey(_ number: some BinaryInteger) -> String {
 
 extension HTTPServer.Answer {
     static func json(_ value: JSON, status: Int = 200) -> HTTPServer.Answer {
-        HTTPServer.Answer(status: status, contentType: "application/json", bytes: JSONCodec.encode(value) + [UInt8(ascii: "\n")])
+        HTTPServer.Answer(
+            status: status, contentType: "application/json",
+            bytes: JSONCodec.encode(value) + [UInt8(ascii: "\n")])
     }
 
     static var done: HTTPServer.Answer { HTTPServer.Answer(status: 204, contentType: "", bytes: []) }

@@ -20,13 +20,16 @@ struct APIError: Error {
         let status = Self.status(of: error)
         let advice =
             switch status {
-            case 403 where error != .topicDeletionDisabled: "Permission denied. Ask an administrator for an ACL."
+            case 403 where error != .topicDeletionDisabled:
+                "Permission denied. Ask an administrator for an ACL."
             case 404: "It does not exist."
             case 503: "A leader or coordinator is unavailable. Retry, and check the cluster's health."
             default: error == .nonEmptyGroup ? "It has active members. Stop them first." : error.name
             }
         let reason = message.flatMap { $0.isEmpty || status == 403 ? nil : $0 } ?? advice
-        self.init(status, error.name, "\(subject.prefix(1).uppercased())\(subject.dropFirst().prefix(300)): \(reason)")
+        self.init(
+            status, error.name,
+            "\(subject.prefix(1).uppercased())\(subject.dropFirst().prefix(300)): \(reason)")
     }
 
     static func invalid(_ message: String) -> APIError { APIError(400, "INVALID_REQUEST", message) }
@@ -55,8 +58,10 @@ struct APIError: Error {
         case .throttlingQuotaExceeded: 429
         case .unknownServerError: 500
         case .brokerNotAvailable, .listenerNotFound, .notController, .requestTimedOut, .leaderNotAvailable,
-            .notLeaderOrFollower, .replicaNotAvailable, .offsetNotAvailable, .kafkaStorageError, .notEnoughReplicas,
-            .notEnoughReplicasAfterAppend, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notCoordinator:
+            .notLeaderOrFollower, .replicaNotAvailable, .offsetNotAvailable, .kafkaStorageError,
+            .notEnoughReplicas,
+            .notEnoughReplicasAfterAppend, .coordinatorNotAvailable, .coordinatorLoadInProgress,
+            .notCoordinator:
             503
         default: 400
         }

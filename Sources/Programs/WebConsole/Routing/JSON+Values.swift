@@ -6,7 +6,9 @@ extension JSON: ExpressibleByDictionaryLiteral {
 }
 
 extension JSON {
-    static func of(_ value: (some BinaryInteger)?) -> JSON { value.map { .int(Int64(clamping: $0)) } ?? .null }
+    static func of(_ value: (some BinaryInteger)?) -> JSON {
+        value.map { .int(Int64(clamping: $0)) } ?? .null
+    }
     static func of(_ value: String?) -> JSON { value.map(JSON.string) ?? .null }
     static func of(_ value: Double?) -> JSON { value.map(JSON.number) ?? .null }
     static func of(_ values: [Int32]) -> JSON { .array(values.map { .int(Int64($0)) }) }

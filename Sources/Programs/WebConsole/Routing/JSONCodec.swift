@@ -17,10 +17,16 @@ enum JSONCodec {
         try checkLimits(text)
         var error = json_error_t()
         let flags = Int(JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY)
-        let root = text.withUnsafeBytes { json_loadb($0.baseAddress?.assumingMemoryBound(to: CChar.self), $0.count, flags, &error) }
+        let root = text.withUnsafeBytes {
+            json_loadb($0.baseAddress?.assumingMemoryBound(to: CChar.self), $0.count, flags, &error)
+        }
         guard let root else {
-            let reason = withUnsafeBytes(of: error.text) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
-            throw APIError(400, "INVALID_JSON", "The body is not JSON in UTF-8: \(reason), at line \(error.line), column \(error.column).")
+            let reason = withUnsafeBytes(of: error.text) {
+                String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+            }
+            throw APIError(
+                400, "INVALID_JSON",
+                "The body is not JSON in UTF-8: \(reason), at line \(error.line), column \(error.column).")
         }
         defer { json_decref(root) }
         return value(of: root)
@@ -30,7 +36,9 @@ enum JSONCodec {
         let root = node(of: value)
         defer { json_decref(root) }
         let twelveDigits = 12 << 11  // JSON_REAL_PRECISION, a macro that Swift cannot import.
-        guard let text = json_dumps(root, Int(JSON_COMPACT | JSON_ENCODE_ANY) | twelveDigits) else { fatalError("Out of memory.") }
+        guard let text = json_dumps(root, Int(JSON_COMPACT | JSON_ENCODE_ANY) | twelveDigits) else {
+            fatalError("Out of memory.")
+        }
         defer { free(text) }
         return Array(UnsafeRawBufferPointer(start: text, count: strlen(text)))
     }
@@ -40,7 +48,9 @@ enum JSONCodec {
         var (depth, values, isInString, isEscaped) = (0, 0, false, false)
         for byte in text {
             if isInString {
-                (isInString, isEscaped) = (isEscaped || byte != UInt8(ascii: "\""), !isEscaped && byte == UInt8(ascii: "\\"))
+                (isInString, isEscaped) = (
+                    isEscaped || byte != UInt8(ascii: "\""), !isEscaped && byte == UInt8(ascii: "\\")
+                )
                 continue
             }
             switch Unicode.Scalar(byte) {
@@ -50,8 +60,13 @@ enum JSONCodec {
             case ",": values += 1
             default: break
             }
-            if depth > depthMax { throw APIError(400, "BODY_TOO_DEEP", "The body is nested more than \(depthMax) levels deep.") }
-            if values > valuesMax { throw APIError(413, "BODY_TOO_LARGE", "The body has more than \(valuesMax) values. Send fewer at once.") }
+            if depth > depthMax {
+                throw APIError(400, "BODY_TOO_DEEP", "The body is nested more than \(depthMax) levels deep.")
+            }
+            if values > valuesMax {
+                throw APIError(
+                    413, "BODY_TOO_LARGE", "The body has more than \(valuesMax) values. Send fewer at once.")
+            }
         }
     }
 
@@ -60,13 +75,21 @@ enum JSONCodec {
         case JSON_OBJECT:
             var (members, iterator) = ([(String, JSON)](), json_object_iter(node))
             while iterator != nil {
-                members.append((String(cString: json_object_iter_key(iterator)), value(of: json_object_iter_value(iterator))))
+                members.append(
+                    (
+                        String(cString: json_object_iter_key(iterator)),
+                        value(of: json_object_iter_value(iterator))
+                    ))
                 iterator = json_object_iter_next(node, iterator)
             }
             return .object(members)
-        case JSON_ARRAY: return .array((0..<json_array_size(node)).map { value(of: json_array_get(node, $0)) })
+        case JSON_ARRAY:
+            return .array((0..<json_array_size(node)).map { value(of: json_array_get(node, $0)) })
         case JSON_STRING:
-            return .string(String(decoding: UnsafeRawBufferPointer(start: json_string_value(node), count: json_string_length(node)), as: UTF8.self))
+            return .string(
+                String(
+                    decoding: UnsafeRawBufferPointer(
+                        start: json_string_value(node), count: json_string_length(node)), as: UTF8.self))
         case JSON_INTEGER: return .int(Int64(json_integer_value(node)))
         case JSON_REAL: return .number(json_real_value(node))
         case JSON_NULL: return .null
