@@ -60,7 +60,7 @@ def idle_cpu(cluster: Cluster, seconds: float) -> float:
 
 def produce(cluster: Cluster, seconds: int, result: Path) -> float:
     cluster.tool("bench", "produce", "--create-topic", "--duration", f"{seconds}s", "--warmup", "1s", "--json", result)
-    return float(json.loads(result.read_text())["produce"]["recordsPerSecond"])
+    return float(json.loads(result.read_text())["recordsPerSecond"])
 
 
 def main() -> None:

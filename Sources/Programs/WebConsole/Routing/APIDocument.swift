@@ -98,7 +98,7 @@ struct APIDocument: Sendable {
         guard types.contains(Self.type(of: value)) else {
             let hint =
                 value.members.count + value.items.count > 0 && types.contains("string")
-                ? " Encode JSON as a string." : ""
+                ? " Encode JSON as a string." : schema["description"]?.string.map { " " + $0 } ?? ""
             throw .invalid("\(place) must be of type \(types.joined(separator: " or ")).\(hint)")
         }
         if let choices = schema["enum"]?.items.compactMap(\.string), !choices.contains(value.string ?? "") {

@@ -21,7 +21,7 @@ struct APIError: Error {
         let advice =
             switch status {
             case 403 where error != .topicDeletionDisabled:
-                "Permission denied. Ask an administrator for an ACL."
+                "Permission denied. The broker's audit log names the ACL that is missing."
             case 404: "It does not exist."
             case 503: "A leader or coordinator is unavailable. Retry, and check the cluster's health."
             default: error == .nonEmptyGroup ? "It has active members. Stop them first." : error.name

@@ -36,7 +36,7 @@ struct Dev: ParsableCommand {
         help: "Port for Kafka clients. 0 picks free ports, also for HTTP and ZooKeeper.")
     var port: UInt16 = 9092
 
-    @Option(name: .long, help: "Port for /metrics, /health and /ready. (default: 8080)")
+    @Option(name: .long, help: "Port for the web console, the HTTP API, metrics and health checks. (default: 8080)")
     var httpPort: UInt16?
 
     @Option(name: .long, help: "Port for ZooKeeper clients. (default: 2181)")
