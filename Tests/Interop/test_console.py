@@ -250,16 +250,22 @@ def test_a_list_keeps_its_filter_and_page_in_the_url(console, admin):
     names = [f"paged-{index:02}" for index in range(55)]
     for future in admin.create_topics([NewTopic(name, 1, 1) for name in names]).values():
         future.result(60)
-    console.open("topics")
-    console.fill({"Filter topics": "paged-"})
-    console.expect_rows("Topics", ["Name"], [(name,) for name in names[:50]])
-    console.click("Next page")
-    console.page.reload()
-    console.expect_rows("Topics", ["Name"], [(name,) for name in names[50:]])
-    console.page.go_back()
-    console.expect_text("1–50 of 55")
-    for future in admin.delete_topics(names).values():
-        future.result(60)
+    try:
+        console.open("topics")
+        console.fill({"Filter topics": "paged-"})
+        # The filter applies after a delay, and the unfiltered list may start with the same rows.
+        console.wait(lambda: "paged-" in console.route)
+        console.expect_text("1–50 of 55")
+        console.expect_rows("Topics", ["Name"], [(name,) for name in names[:50]])
+        console.click("Next page")
+        console.page.reload()
+        console.expect_rows("Topics", ["Name"], [(name,) for name in names[50:]])
+        console.page.go_back()
+        console.expect_text("1–50 of 55")
+    finally:
+        # With one replica, these topics would have no leader when a later test kills a broker.
+        for future in admin.delete_topics(names).values():
+            future.result(60)
     console.expect_text("No matches")
 
 
