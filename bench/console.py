@@ -8,7 +8,10 @@ import json
 import statistics
 import sys
 import tempfile
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "Tests/Interop"))
@@ -19,9 +22,10 @@ from playwright.sync_api import Browser
 
 from browser import Console, chromium
 from cluster import Cluster
+from http_api import API
 
 # The route, and text that shows that its data has arrived.
-PAGES = {"": "Healthy", "topics": "t-00001", "topics?search=t-0999": "t-09990", "topics/t-05000": "Leader"}
+PAGES = {"": "Broker 3", "topics": "t-00001", "topics?search=t-0999": "t-09990", "topics/t-05000/partitions": "Leader"}
 
 
 def create_topics(cluster: Cluster, count: int) -> None:
@@ -63,6 +67,28 @@ def produce(cluster: Cluster, seconds: int, result: Path) -> float:
     return float(json.loads(result.read_text())["recordsPerSecond"])
 
 
+@contextmanager
+def viewer(kind: str, browser: Browser, port: int) -> Iterator[None]:
+    """`requests` sends what the overview sends, and stands for a browser on another machine."""
+    console, done = Console(browser, f"http://127.0.0.1:{port}"), threading.Event()
+
+    def poll() -> None:
+        while not done.wait(0.5):
+            API(port).get("cluster")
+            API(port).get("traffic", seconds=5)
+
+    if kind == "browser":
+        console.open()
+    elif kind == "requests":
+        threading.Thread(target=poll).start()
+    try:
+        time.sleep(1)
+        yield
+    finally:
+        done.set()
+        console.context.close()
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=6)
@@ -76,23 +102,19 @@ def main() -> None:
             create_topics(cluster, 10_000)
             time.sleep(5)
             time_pages(browser, url)
-            cpu: dict[bool, float] = {}
-            ratios = []
+            kinds = ["none", "requests", "browser"]
+            rates: dict[str, list[float]] = {kind: [] for kind in kinds}
+            for kind in ("none", "browser"):
+                with viewer(kind, browser, cluster.servers[0].http_port):
+                    print(f"CPU of idle brokers, viewer {kind}: {100 * idle_cpu(cluster, 8):.1f} % of a core")
             for round_ in range(options.rounds):
-                rates = {}
-                for is_open in (False, True) if round_ % 2 else (True, False):
-                    console = Console(browser, url)
-                    if is_open:
-                        console.open()
-                    time.sleep(1)
-                    if is_open not in cpu:
-                        cpu[is_open] = idle_cpu(cluster, 8)
-                    rates[is_open] = produce(cluster, options.seconds, Path(directory) / "result.json")
-                    console.context.close()
-                ratios.append(rates[True] / rates[False])
-            print(f"idle brokers' CPU: {100 * cpu[False]:.1f} % of a core; with the overview {100 * cpu[True]:.1f} %")
-            print(f"throughput with the overview open: median ratio {statistics.median(ratios):.3f} of", end=" ")
-            print(", ".join(f"{ratio:.3f}" for ratio in ratios))
+                for kind in kinds[round_ % 3 :] + kinds[: round_ % 3]:
+                    with viewer(kind, browser, cluster.servers[0].http_port):
+                        rates[kind].append(produce(cluster, options.seconds, Path(directory) / "result.json"))
+            for kind in kinds[1:]:
+                ratios = sorted(rate / base for rate, base in zip(rates[kind], rates["none"], strict=True))
+                median = statistics.median(ratios)
+                print(f"throughput ratio, viewer {kind}: {median:.3f} ({ratios[0]:.3f} to {ratios[-1]:.3f})")
         finally:
             cluster.close()
 
