@@ -41,7 +41,9 @@ def run(module: str, size: int, where: Path) -> tuple[int, list[str]]:
             [sys.executable, "-m", "pytest", "-p", "kazoo_suite", "-p", "no:cacheprovider", "-c", os.devnull, "--rootdir", str(where),
              "--pyargs", f"kazoo.tests.test_{module}", "-k", " and ".join(f"not {name}" for name in sorted(without)),
              f"--junitxml={report}", "-q", "-o", "junit_logging=no"],
-            env=os.environ | {"PYTHONPATH": str(HERE), "NEEDLETAIL": binary(), "ZOOKEEPER_CLUSTER_SIZE": str(size)},
+            env=os.environ | {"PYTHONPATH": str(HERE), "NEEDLETAIL": binary(), "ZOOKEEPER_CLUSTER_SIZE": str(size),
+                              # kazoo counts live objects by the name TreeNode, which other pytest plugins use too.
+                              "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
             stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.STDOUT, cwd=where, timeout=115)
     assert report.exists(), output.read_text(errors="replace")[-5000:]
     passed, failed = 0, []
