@@ -4,8 +4,8 @@ Run it with the Python of .venv, and NEEDLETAIL set to a release binary.
 """
 
 import argparse
-import json
 import statistics
+import subprocess
 import sys
 import tempfile
 import threading
@@ -20,6 +20,7 @@ from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 from playwright.sync_api import Browser
 
+from broker import binary
 from browser import Console, chromium
 from cluster import Cluster
 from http_api import API
@@ -62,37 +63,54 @@ def idle_cpu(cluster: Cluster, seconds: float) -> float:
     return (broker_cpu_seconds(cluster) - before) / seconds
 
 
-def produce(cluster: Cluster, seconds: int, result: Path) -> float:
-    cluster.tool("bench", "produce", "--create-topic", "--duration", f"{seconds}s", "--warmup", "1s", "--json", result)
-    return float(json.loads(result.read_text())["recordsPerSecond"])
+def throughput_ratios(cluster: Cluster, browser: Browser, kind: str, rounds: int) -> list[float]:
+    """Two seconds with a viewer against the two before and the two after, within one run of a producer."""
+    port = cluster.servers[0].http_port
+    load = ["bench", "produce", "-b", cluster.servers[0].bootstrap, "--create-topic", "--duration", "5m"]
+    load += ["--record-size", "100", "--batch-bytes", "1024", "--topic-config", "write.caching=true"]
+    starts = []
+    with subprocess.Popen([binary(), *load], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as producer:
+        try:
+            time.sleep(3)
+            for phase in range(2 * rounds + 1):
+                with viewer(kind if phase % 2 else "none", browser, port):
+                    starts.append(int(time.time()) + 1)
+                    time.sleep(starts[-1] + 2 - time.time())
+            time.sleep(1)
+        finally:
+            producer.terminate()
+    points = {p["time"] // 1000: p["producedRecords"] for p in API(port).get("traffic", seconds=300)["points"]}
+    counts = [points[start] + points[start + 1] for start in starts]
+    return sorted(2 * counts[at] / (counts[at - 1] + counts[at + 1]) for at in range(1, len(counts), 2))
 
 
 @contextmanager
 def viewer(kind: str, browser: Browser, port: int) -> Iterator[None]:
     """`requests` sends what the overview sends, and stands for a browser on another machine."""
-    console, done = Console(browser, f"http://127.0.0.1:{port}"), threading.Event()
+    done = threading.Event()
 
     def poll() -> None:
         while not done.wait(0.5):
             API(port).get("cluster")
             API(port).get("traffic", seconds=5)
 
-    if kind == "browser":
+    console = Console(browser, f"http://127.0.0.1:{port}") if kind == "browser" else None
+    if console:
         console.open()
+        time.sleep(1)
     elif kind == "requests":
         threading.Thread(target=poll).start()
     try:
-        time.sleep(1)
         yield
     finally:
         done.set()
-        console.context.close()
+        if console:
+            console.context.close()
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=6)
-    parser.add_argument("--seconds", type=int, default=4)
+    parser.add_argument("--rounds", type=int, default=15)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory, chromium() as browser:
         cluster = Cluster(Path(directory))
@@ -102,17 +120,11 @@ def main() -> None:
             create_topics(cluster, 10_000)
             time.sleep(5)
             time_pages(browser, url)
-            kinds = ["none", "requests", "browser"]
-            rates: dict[str, list[float]] = {kind: [] for kind in kinds}
             for kind in ("none", "browser"):
                 with viewer(kind, browser, cluster.servers[0].http_port):
                     print(f"CPU of idle brokers, viewer {kind}: {100 * idle_cpu(cluster, 8):.1f} % of a core")
-            for round_ in range(options.rounds):
-                for kind in kinds[round_ % 3 :] + kinds[: round_ % 3]:
-                    with viewer(kind, browser, cluster.servers[0].http_port):
-                        rates[kind].append(produce(cluster, options.seconds, Path(directory) / "result.json"))
-            for kind in kinds[1:]:
-                ratios = sorted(rate / base for rate, base in zip(rates[kind], rates["none"], strict=True))
+            for kind, rounds in (("requests", options.rounds), ("browser", max(1, options.rounds // 3))):
+                ratios = throughput_ratios(cluster, browser, kind, rounds)
                 median = statistics.median(ratios)
                 print(f"throughput ratio, viewer {kind}: {median:.3f} ({ratios[0]:.3f} to {ratios[-1]:.3f})")
         finally:
