@@ -65,6 +65,17 @@ struct ForwardingTests {
         }
     }
 
+    @Test func `a full response reports no error for the partitions that were not forwarded`() throws {
+        let cluster = PeeredBrokers()
+        let topic = try cluster.addTopic("t")
+        _ = try cluster.ask(produceEverywhere(topic, "v"), to: 0, from: cluster.connect(to: 0))
+        var request = fetchEverywhere(topic)
+        request.maxBytes = 1
+        let response = try cluster.ask(request, to: 0, from: cluster.connect(to: 0))
+        #expect(try contents(response) == [0: "0:v0", 1: "", 2: ""])
+        #expect(response.responses[0].partitions.map(\.highWatermark) == [1, -1, -1])
+    }
+
     @Test func `a fetch waits at the leader and is answered when something comes`() throws {
         let cluster = PeeredBrokers()
         let topic = try cluster.addTopic("t")

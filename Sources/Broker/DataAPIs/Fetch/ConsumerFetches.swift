@@ -66,6 +66,13 @@ struct ConsumerFetches {
         return found
     }
 
+    /// For a partition that the response has no room for. Its leader is not asked, so its offsets are unknown.
+    func readNothing(_ slot: Int, of wait: FetchWait) -> Partition.Read {
+        let read = reader.read(slot, of: wait, maxBytes: 0, minOneBatch: false)
+        let isRemote = wait.set.follower == nil && leaderToForward(wait.set[slot], read.error, wait) != nil
+        return isRemote ? Partition.Read() : read
+    }
+
     /// The leader, if the error is only about this broker's replica and the client cannot go there itself.
     private func leaderToForward(_ entry: FetchSet.Entry, _ error: ErrorCode, _ wait: FetchWait) -> (
         BrokerID, Topic

@@ -166,8 +166,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         return positions.indices.compactMap { slot in
             guard wait.set.entries[slot] != nil else { return nil }
             if let position = positions[slot] { return parts[position] }
-            return FetchFound.Part(
-                slot: slot, read: reader.read(slot, of: wait, maxBytes: 0, minOneBatch: false))
+            return FetchFound.Part(slot: slot, read: consumers.readNothing(slot, of: wait))
         }
     }
 
