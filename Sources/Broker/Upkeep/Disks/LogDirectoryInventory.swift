@@ -1,4 +1,6 @@
 import CommitLog
+import HashTreeCollections
+import Metadata
 import Partitions
 import Ports
 package import Vocabulary
@@ -27,9 +29,8 @@ package struct LogDirectoryInventory {
         func isWanted(_ id: TopicPartition) -> Bool {
             wanted.map { $0[id.topic.exact]?.contains(id.partition) ?? false } ?? true
         }
-        let listed = topics.all.values.filter { wanted == nil || wanted?[$0.name.exact] != nil }.sorted {
-            $0.name < $1.name
-        }
+        let named = wanted?.keys.compactMap { loop.image.topicIDs[$0].flatMap { topics[$0] } }
+        let listed = (named ?? Array(topics.all.values)).sorted { $0.name < $1.name }
         return loop.directories.enumerated().filter { !$0.element.isMetadataOnly }.map { index, entry in
             var found: [(name: String, partitions: [(index: Int32, bytes: Int64)])] = []
             for topic in listed {
