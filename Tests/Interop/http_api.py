@@ -58,7 +58,7 @@ class API:
         page = self.get(path, **query)
         items: list[Any] = page["items"]
         while page["next"] is not None:
-            page = self.get(path, **query, cursor=page["next"])
+            page = self.get(path, **query | {"cursor": page["next"]})
             items += page["items"]
         return items
 

@@ -528,17 +528,35 @@ def test_a_view_has_loading_error_and_missing_states(console):
         expect(console.main).to_contain_text(re.compile("Not found|Cannot load"))
 
 
-@pytest.mark.parametrize("flag", ["restricted", "isController"])
-def test_a_listener_that_serves_less_says_why(console, flag):
-    # A listener is restricted only off loopback, where tests do not listen.
-    console.page.route("**/api/v1/session", lambda route: route.fulfill(json=route.fetch().json() | {flag: True}))
+def test_a_controller_node_points_to_a_broker(console):
+    session = {"isController": True}
+    console.page.route("**/api/v1/session", lambda route: route.fulfill(json=route.fetch().json() | session))
     console.open("topics")
-    if flag == "isController":
-        console.expect_text("Open the console on the HTTP port of a broker")
-    else:
-        console.expect_text("http.api.allow.anonymous=true")
-        expect(console.button("Create topic")).to_be_disabled()
-        expect(console.page.get_by_role("link", name="Znodes")).to_be_disabled()
+    console.expect_text("Open the console on the HTTP port of a broker")
+
+
+def test_a_restricted_listener_shows_its_pages_and_says_why_the_rest_is_missing(new_console, new_cluster):
+    cluster = new_cluster(1).start()
+    server = cluster.servers[0]
+    cluster.create("orders")
+    cluster.commit("readers", "orders", 0)
+    # The broker trusts only literal loopback addresses. This spelling of 127.0.0.1 keeps the test off the network.
+    server.properties["http.listener"] = f"[::ffff:127.0.0.1]:{server.http_port}"
+    server.restart(clean=True)
+    console = new_console(server)
+    console.open("topics")
+    console.expect_text("http.api.allow.anonymous=true")
+    expect(console.button("Create topic")).to_be_disabled()
+    expect(console.page.get_by_role("link", name="Znodes")).to_be_disabled()
+    for route, table, cells in [
+        ("topics", "Topics", {"Name": "orders"}),
+        ("topics/orders/partitions", "Partitions", {"Leader": "Broker 1", "End offset": "0"}),
+        ("groups", "Consumer groups", {"Group": "readers", "Lag": "0"}),
+        ("groups/readers/offsets", "Offsets", {"Topic": "orders", "Committed": "0"}),
+        ("brokers", "Brokers", {"Broker": "Broker 1"}),
+    ]:
+        console.open(route)
+        console.expect_row(table, cells)
 
 
 # --- outages and draining ---

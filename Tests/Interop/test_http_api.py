@@ -123,6 +123,23 @@ def test_seek_and_search(api, mixed):
     assert [entry["transactionalId"] for entry in api.items("transactions")] == ["mixer"]
 
 
+def test_a_record_that_decompresses_to_a_huge_one_is_truncated(cluster, api, topic):
+    cluster.create(topic, [[1, 2, 3]])
+    producer = Producer(cluster.client_config({"compression.type": "zstd", "message.max.bytes": 100 << 20}))
+    producer.produce(topic, bytes(30 << 20))
+    assert producer.flush(30) == 0
+    [record] = api.items(f"topics/{topic}/records")
+    # JSON writes six bytes for each of these.
+    assert (record["truncated"], record["valueSize"], len(record["value"])) == (True, 30 << 20, (8 << 20) // 6)
+
+
+def test_a_reset_without_a_topic_covers_the_partitions_with_a_commit(cluster, api, topic):
+    cluster.create(topic)
+    cluster.commit(topic, topic, 0)
+    preview = api.call("POST", f"groups/{topic}/offsets/preview", {"to": "latest"})["items"]
+    assert [(entry["topic"], entry["partition"]) for entry in preview] == [(topic, 0)]
+
+
 def test_a_tail_resumes_without_gaps_and_ends_with_its_topic(cluster, api):
     cluster.create("tailed")
     cluster.write("tailed", {0: [b"old"]})

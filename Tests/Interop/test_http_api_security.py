@@ -1,16 +1,29 @@
 """Who may use the HTTP API: origins, exposure without authentication, logins, ACLs, quotas and the audit log."""
 
+import time
 import urllib.error
 import urllib.request
 
 import pytest
 
 from broker import eventually
+from certificates import Authority
 from cluster import logged
 from http_api import API, basic
-from secured import SecuredCluster, password
+from secured import MODULES, SecuredCluster, password
 
 RECORD = {"value": "x"}
+# A restricted caller gets these fields and no others. Add one only if /metrics or /health has its data.
+RESTRICTED_FIELDS = {
+    "topics": "name internal partitions leaderlessPartitions underReplicatedPartitions sizeBytes records",
+    "topics/orders/partitions": "partition leader startOffset endOffset sizeBytes",
+    "groups": "id topics lagRecords lagSeconds",
+    "groups/g/offsets": "topic partition committedOffset endOffset lagRecords lagSeconds",
+}
+
+
+def fields(entry):
+    return {name for name, value in entry.items() if value is not None}
 
 
 def test_foreign_origins_and_rebound_names_are_refused(make_broker):
@@ -37,14 +50,22 @@ def test_foreign_origins_and_rebound_names_are_refused(make_broker):
 
 
 def test_without_authentication_another_address_serves_only_what_metrics_show(make_broker):
-    server = make_broker()
+    server = make_broker(**{"offsets.topic.num.partitions": 1})
     api = API(server.http_port)
     api.call("POST", "topics", {"name": "orders"})
+    offsets = {"offsets": [{"topic": "orders", "partition": 0, "offset": 0}]}
+    eventually(lambda: api.send("PUT", "groups/g/offsets", offsets).status == 204, timeout=30, what="a commit")
     # The broker trusts only literal loopback addresses. This spelling of 127.0.0.1 keeps the test off the network.
     server.properties["http.listener"] = f"[::ffff:127.0.0.1]:{server.http_port}"
     server.restart(clean=True)
     assert api.get("session")["restricted"] and api.get("topics")["total"] == 1
-    assert api.get("cluster")["brokers"][0]["host"] is None
+    eventually(lambda: api.get("groups")["total"] == 1, what="the group")
+    for path, names in RESTRICTED_FIELDS.items():
+        assert fields(api.items(path)[0]) == set(names.split()), path
+    assert api.get("topics/orders") == api.items("topics")[0]
+    assert fields(api.get("groups/g")) == fields(api.items("groups")[0])
+    shown = {"id", "state", "isController", "replicas", "leaders", "sizeBytes", "connections", "disks"}
+    assert fields(api.get("cluster")["brokers"][0]) == shown
     for path, operations in api.get("openapi.json")["paths"].items():
         for method, operation in operations.items():
             if "x-access" not in operation:
@@ -58,6 +79,27 @@ def test_without_authentication_another_address_serves_only_what_metrics_show(ma
     server.properties["http.console.enable"] = "false"
     server.restart(clean=True)
     assert api.send("GET", "topics").error == (404, "NOT_FOUND")
+
+
+def test_a_password_needs_a_certificate_if_every_sasl_listener_requires_one(make_broker, tmp_path):
+    authority = Authority(tmp_path / "ca")
+    server = make_broker(started=False)
+    server.properties |= authority.broker_properties(authority.issue("broker")) | {
+        "listener.security.protocol.map": "PLAINTEXT:SASL_SSL,HTTP:SSL",
+        "listener.name.plaintext.ssl.client.auth": "required",
+        "listener.name.http.ssl.client.auth": "requested",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+        "listener.name.plaintext.plain.sasl.jaas.config": (
+            f'{MODULES}.plain.PlainLoginModule required username="ann" password="pw" user_ann="pw";'
+        ),
+    }
+    server.start()
+    bare, login = authority.context(), {"username": "ann", "password": "pw"}
+    assert API(server.http_port, basic("ann", "pw"), bare).send("GET", "topics").error == (401, "CERTIFICATE_REQUIRED")
+    assert API(server.http_port, None, bare).send("POST", "session", login).error == (401, "CERTIFICATE_REQUIRED")
+    certified = API(server.http_port, basic("ann", "pw"), authority.context(authority.issue("laptop")))
+    assert certified.get("session")["principal"] == "User:ann"
 
 
 @pytest.fixture(scope="module")
@@ -122,6 +164,60 @@ def test_a_produce_quota_throttles_with_429_and_spares_reads(cluster):
     eventually(lambda: admin.send("POST", "topics/secret/records", large).status == 429, timeout=30, what="a throttle")
     assert int(admin.send("POST", "topics/secret/records", large).headers["retry-after"]) > 0
     assert admin.get("topics/secret/records", limit=1)["items"][0]["valueSize"] == 100_000
+    cluster.tool("quota", "set", "--user", "admin", "--producer-byte-rate", 10**9)
+    eventually(lambda: admin.send("POST", "topics/secret/records", large).status == 200, what="the end of the delay")
+
+
+def test_a_mutation_quota_delays_only_changes_of_topics(cluster):
+    cluster.tool("quota", "set", "--user", "admin", "--controller-mutation-rate", 0.1)
+    admin, names = as_user(cluster, "admin"), (f"mutated-{number}" for number in range(1000))
+
+    def create():
+        return admin.send("POST", "topics", {"name": next(names), "partitions": 10})
+
+    eventually(lambda: create().status == 429, what="a throttle")
+    assert int(create().headers["retry-after"]) > 30
+    assert admin.get("topics/open")["partitions"] == 3
+    cluster.tool("quota", "set", "--user", "admin", "--controller-mutation-rate", 10**6)
+    eventually(lambda: create().status == 201, what="the end of the delay")
+
+
+def test_reading_backwards_advances_under_a_fetch_quota(cluster):
+    cluster.create("slow", [[1, 2, 3]])
+    admin = as_user(cluster, "admin")
+    for _ in range(40):
+        admin.call("POST", "topics/slow/records", {"value": "x" * 20_000})
+    cluster.tool("quota", "set", "--user", "admin", "--consumer-byte-rate", 100_000)
+    query = {"order": "newest", "maxFieldBytes": 1}
+    # Uses up the burst.
+    eventually(lambda: admin.send("GET", "topics/slow/records", **query).json.get("stoppedBy") != "end", 30)
+    offsets, deadline = [], time.monotonic() + 60
+    while len(offsets) < 3 and time.monotonic() < deadline:
+        response = admin.send("GET", "topics/slow/records", **query)
+        if response.status == 429:
+            time.sleep(0.2)
+            continue
+        offsets += [record["offset"] for record in response.json["items"]]
+        query["cursor"] = response.json["next"]
+    assert offsets[:3] == [39, 38, 37]
+
+
+def test_a_reset_that_is_denied_for_one_topic_commits_nothing(cluster):
+    cluster.tool("acl", "add", "--user", "mallory", "--operation", "read", "--topic", "open", "--group", "partial")
+    cluster.tool("acl", "add", "--user", "mallory", "--operation", "describe", "--topic", "secret")
+    mallory = as_user(cluster, "mallory")
+
+    def commit(offset, *topics):
+        offsets = [{"topic": topic, "partition": 0, "offset": offset} for topic in topics]
+        return mallory.send("PUT", "groups/partial/offsets", {"offsets": offsets})
+
+    eventually(lambda: mallory.get("topics")["total"] == 2 and commit(0, "open").status == 204, 30, what="a commit")
+    assert commit(1, "open", "secret").error == (403, "TOPIC_AUTHORIZATION_FAILED")
+    assert cluster.committed("partial", "open") == 0
+    eventually(
+        lambda: any(logged(s, "audit=denial", "principal=User:mallory", "resource=secret") for s in cluster.servers),
+        what="an audit line",
+    )
 
 
 def test_a_session_ends_at_logout_and_when_its_user_is_deleted(cluster):

@@ -15,7 +15,7 @@ package final class WebConsole: Sendable {
     private let tails: Slots = Slots(16, of: "tails")
     private let reads: Slots = Slots(4, of: "reads of records")
 
-    private init(_ host: ConsoleHost) { (self.host, connections) = (host, ConnectionPool(host.reactor)) }
+    private init(_ host: ConsoleHost) { (self.host, connections) = (host, ConnectionPool(host)) }
 
     package static func routes(for host: ConsoleHost) -> HTTPServer.Respond {
         let console = WebConsole(host)

@@ -1,13 +1,13 @@
-import Messages
+package import Messages
 
 /// Where `throttle_time_ms` is in an encoded response, so that it can be set without decoding the response.
-enum ThrottleField {
+package enum ThrottleField {
     case at(bodyOffset: Int)
     /// Last, apart from the empty tagged fields of a flexible version.
     case last
 
     /// Nil for ApiVersions, which is never throttled, and for Produce and Fetch, which write the field themselves.
-    init?(_ api: ApiKey, version: Int16) {
+    package init?(_ api: ApiKey, version: Int16) {
         var first: Int16 = 0
         self = .at(bodyOffset: 0)
         switch api {

@@ -60,6 +60,7 @@ package final class APIAccess: Sendable {
         var request = request
         // Then the header is meant for a proxy.
         if !policy.identifiesClients { request.authorization = nil }
+        if request.authorization != nil { try checkCertificate(of: request) }
         guard let principal = try principal(authenticator.authenticate(request, image: image), request) else {
             return anonymous(at: request.peer)
         }
@@ -86,6 +87,7 @@ package final class APIAccess: Sendable {
     package func logIn(user: String, password: String, _ request: HTTPServer.Request) throws(Refusal) -> (
         token: String, expiresAt: Int64
     ) {
+        try checkCertificate(of: request)
         let image = image
         _ = try principal(
             authenticator.check(user: user, password: password, from: request.peer, image: image), request)
@@ -112,6 +114,16 @@ package final class APIAccess: Sendable {
 
     private var image: ClusterImage {
         broker.startupSecurity.image(insteadOf: broker.topology.current().image)
+    }
+
+    private func checkCertificate(of request: HTTPServer.Request) throws(Refusal) {
+        guard request.certificateSubject == nil, policy.requiresCertificateWithSASL else { return }
+        let reason = "Every SASL listener also requires a client certificate, and so does the API."
+        audit.logFailure(SASLFailure(reason: reason), scheme: "none", request)
+        throw Refusal(
+            response: unauthorized(
+                "CERTIFICATE_REQUIRED",
+                "\(reason) Present one, and check listener.name.http.ssl.client.auth.", request))
     }
 
     private func principal(_ outcome: HTTPAuthenticator.Outcome, _ request: HTTPServer.Request)

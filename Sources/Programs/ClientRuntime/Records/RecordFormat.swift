@@ -77,28 +77,16 @@ package struct RecordFormat: Sendable {
             ("offset", .int(record.offset.value)), ("timestamp", .int(record.timestamp.milliseconds)),
             ("timestampType", .string(record.timestampType == .createTime ? "CreateTime" : "LogAppendTime")),
         ]
-        pairs.append(field("key", record.view.key.map { bytes($0, payload) }))
-        pairs.append(field("value", record.view.value.map { bytes($0, payload) }))
+        pairs.append(JSON.field("key", record.view.key.map { bytes($0, payload)[...] }))
+        pairs.append(JSON.field("value", record.view.value.map { bytes($0, payload)[...] }))
         pairs.append(
             (
                 "headers",
                 .array(
                     headers(record, payload).map {
-                        .object(headerName($0.key) + [field("value", $0.value)])
+                        .header(name: $0.key[...], value: $0.value?[...])
                     })
             ))
         return .object(pairs)
-    }
-
-    /// `name` is always there. If it had to replace invalid UTF-8, `nameBase64` has the exact bytes.
-    private func headerName(_ bytes: [UInt8]) -> [(String, JSON)] {
-        let exact = field("name", bytes)
-        return exact.0 == "name" ? [exact] : [("name", .string(String(decoding: bytes, as: UTF8.self))), exact]
-    }
-
-    private func field(_ name: String, _ bytes: [UInt8]?) -> (String, JSON) {
-        guard let bytes else { return (name, .null) }
-        if let text = JSON.text(bytes[...]) { return (name, .string(text)) }
-        return (name + "Base64", .string(base64(bytes[...])))
     }
 }

@@ -63,13 +63,13 @@ struct BrokerEndpoints {
         try queries.requireDescribeCluster()
         var request = DescribeLogDirsRequest()
         request.topics = []
-        let directories = call.kafka.callEach(request, on: queries.runningBrokers, timeoutMs: 5000)
-        let (sizes, image) = (queries.sizes(of: nil, timeoutMs: 5000), call.image)
+        let directories = try call.kafka.callEach(request, on: queries.runningBrokers, timeoutMs: 5000)
+        let (sizes, image) = (try queries.sizes(of: nil, timeoutMs: 5000), call.image)
         let brokers = image.brokersByID.map { broker in
             // A broker that does not respond gets no replicas either.
             BalancePlan.Broker(
                 id: broker.id, rack: broker.rack, leaves: broker.id == id,
-                isCordoned: directories[broker.id]?.results.allSatisfy(\.isCordoned) ?? true)
+                isCordoned: directories[broker.id]?.acceptsReplicas != true)
         }
         let partitions = image.topicsByName.flatMap { topic in
             image.partitions(of: topic).enumerated().map { index, state in
@@ -113,7 +113,7 @@ struct ReassignmentList {
             topic.partitions.map { (TopicPartition(topic: topic.name, partition: $0.partitionIndex), $0) }
         }
         let page = call.page(all, key: { "\($0.0.topic) \(sortKey($0.0.partition))" }, searching: \.0.topic)
-        let sizes = PartitionQueries(call).sizes(of: page.items.map(\.0))
+        let sizes = try PartitionQueries(call).sizes(of: page.items.map(\.0))
         return page.json { place, move in
             let size = sizes[place]?.values.max()
             let copied = move.addingReplicas.reduce(0) { $0 + (sizes[place]?[BrokerID($1)] ?? 0) }

@@ -27,11 +27,11 @@ struct ClusterReport {
         let (brokers, timeoutMs) = (queries.runningBrokers, KafkaSession.detailTimeoutMs)
         let pendingQuorum = call.kafka.send(AdminRequests.describeQuorum(), timeoutMs: timeoutMs)
         let pendingDirectories = brokers.map { ($0, call.kafka.send(request, to: $0, timeoutMs: timeoutMs)) }
-        statistics = call.kafka.callEach(PartitionQueries.statisticsRequest, on: brokers).filter {
+        statistics = try call.kafka.callEach(PartitionQueries.statisticsRequest, on: brokers).filter {
             $0.value.errorCode == 0
         }.mapValues(\.statistics)
-        directories = pendingDirectories.reduce(into: [:]) { $0[$1.0] = try? $1.1.response() }
-        quorum = (try? pendingQuorum.response())?.topics.first?.partitions.first {
+        directories = try pendingDirectories.reduce(into: [:]) { $0[$1.0] = try $1.1.responseInTime() }
+        quorum = try pendingQuorum.responseInTime()?.topics.first?.partitions.first {
             $0.errorCode == 0 && $0.leaderId >= 0
         }
         self.call = call
@@ -103,7 +103,7 @@ struct ClusterReport {
             "rack": .of(node?.rack),
             "state": .string(broker.isFenced ? "fenced" : responded == nil ? "unreachable" : "up"),
             "isController": .bool(quorum?.leaderId == broker.id.value),
-            "cordoned": .bool(!disks.isEmpty && disks.allSatisfy(\.isCordoned)),
+            "cordoned": call.caller.isRestricted ? .null : .bool(directories[broker.id]?.isCordoned == true),
             "replicas": .of(summary.replicas[broker.id, default: 0]),
             "leaders": .of(summary.leaders[broker.id, default: 0]),
             "sizeBytes": .of(own?.logBytes), "connections": .of(own?.connections),

@@ -1,5 +1,6 @@
 import Client
 import ClientRuntime
+import Loops
 import Messages
 import Server
 import Vocabulary
@@ -73,6 +74,13 @@ struct GroupChanges {
             request.topics.append(topic)
         }
         try queries.findCoordinator()
+        if var denied = request.topics.first(where: { !call.allows(Access(.read, topic: $0.name)) }) {
+            // The coordinator would commit the other topics. This request commits nothing, and audits the denial.
+            denied.partitions = []
+            request.topics = [denied]
+            _ = try call.kafka.call(request)
+            throw APIError(.topicAuthorizationFailed, about: "READ on topic \(denied.name)")
+        }
         for topic in try call.kafka.callWithRetries(request).topics {
             for result in topic.partitions {
                 let isActive = [.unknownMemberId, .illegalGeneration].contains(ErrorCode.of(result.errorCode))
@@ -101,6 +109,6 @@ struct GroupChanges {
                 .groupIdNotFound, "It has no committed offsets. Check its id, or name a topic.",
                 about: subject)
         }
-        return topics.flatMap(\.places).sorted()
+        return topics.flatMap(\.places).filter { committed[$0] != nil }.sorted()
     }
 }

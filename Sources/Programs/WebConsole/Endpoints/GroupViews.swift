@@ -1,3 +1,4 @@
+import Admin
 import ClientRuntime
 import Loops
 import Messages
@@ -20,10 +21,12 @@ struct GroupViews {
             try APIError.check(response.errorCode, about: "groups")
             listed = response.groups
         }
-        if let topic = call.text("topic") {
-            let details = try details(of: listed.map(\.groupId))
+        // The metrics name only groups that have a lag.
+        if call.text("topic") != nil || call.caller.isRestricted {
+            let (topic, details) = (call.text("topic"), try details(of: listed.map(\.groupId)))
             listed = listed.filter {
-                details[$0.groupId.exact]?.positions.contains { $0.place.topic.exact == topic.exact } == true
+                details[$0.groupId.exact]?.positions.contains { $0.place.topic == topic ?? $0.place.topic }
+                    == true
             }
         }
         let page = call.page(listed, key: \.groupId)
@@ -31,31 +34,34 @@ struct GroupViews {
         let lags = try GroupLags(details.values.flatMap(\.positions), PartitionQueries(call))
         return page.json { group in
             let own = details[group.groupId.exact]
-            let head: JSON = [
-                "id": .string(group.groupId), "type": .string(group.groupType.lowercased()),
-                "state": .string(group.groupState),
-                "members": .of(own?.group.members.count),
-            ]
-            return head.adding(Self.totals(of: own?.positions, lags))
+            let head: JSON = ["id": .string(group.groupId)]
+            return head.adding(
+                call.unlessRestricted([
+                    "type": .string(group.groupType.lowercased()), "state": .string(group.groupState),
+                    "members": .of(own?.group.members.count),
+                ])
+            ).adding(Self.totals(of: own?.positions, lags))
         }
     }
 
     func describe() throws -> JSON {
-        let (group, positions) = try named(withHistory: !call.caller.isRestricted)
+        let (group, positions) = try named(withHistory: true)
         let rebalances = group.rebalances.reversed().map {
             ["epoch": .of($0.epoch), "time": .int($0.time), "cause": .string($0.cause)] as JSON
         }
-        let head: JSON = [
-            "id": .string(group.id), "type": .string(group.type), "state": .string(group.state),
-            "members": .of(group.members.count),
-            "assignor": .string(group.assignor), "epoch": .of(group.epoch),
-            "rebalances": call.caller.isRestricted ? .null : .array(rebalances),
-        ]
-        return head.adding(Self.totals(of: positions, try GroupLags(positions, PartitionQueries(call))))
+        let head: JSON = ["id": .string(group.name)]
+        return head.adding(
+            call.unlessRestricted([
+                "type": .string(group.type), "state": .string(group.state),
+                "members": .of(group.members.count),
+                "assignor": .string(group.assignor), "epoch": .of(group.epoch),
+                "rebalances": .array(rebalances),
+            ])
+        ).adding(Self.totals(of: positions, try GroupLags(positions, PartitionQueries(call))))
     }
 
     func members() throws -> JSON {
-        call.page(try named().group.members, key: \.id, searching: { "\($0.id) \($0.clientID) \($0.host)" })
+        call.page(try named().group.members, key: \.id, searching: { "\($0.id) \($0.client) \($0.host)" })
             .json { member in
                 let assignment = Dictionary(grouping: member.partitions, by: \.topic).sorted {
                     $0.key < $1.key
@@ -63,8 +69,8 @@ struct GroupViews {
                     ["topic": .string(topic), "partitions": .of(places.map(\.partition).sorted())]
                 }
                 return [
-                    "id": .string(member.id), "instanceId": .of(member.instanceID),
-                    "clientId": .string(member.clientID), "host": .string(member.host),
+                    "id": .string(member.id), "instanceId": .of(member.instance),
+                    "clientId": .string(member.client), "host": .string(member.host),
                     "assignment": .array(assignment),
                 ]
             }
@@ -85,29 +91,29 @@ struct GroupViews {
                 "topic": .string(place.topic), "partition": .of(place.partition),
                 "committedOffset": .of(committed), "endOffset": .of(lag?.end),
                 "lagRecords": .of(lag?.records), "lagSeconds": .of(lag?.seconds),
-                "memberId": .of(owners[place]?.id), "clientId": .of(owners[place]?.clientID),
+                "memberId": .of(owners[place]?.id), "clientId": .of(owners[place]?.client),
             ]
         }
     }
 
-    private func named(withHistory: Bool = false) throws -> (group: GroupQueries.Group, positions: [Position])
-    {
+    private func named(withHistory: Bool = false) throws -> (group: DescribedGroup, positions: [Position]) {
         guard queries.hasCoordinators else { throw APIError(.groupIdNotFound, about: "group \(queries.id)") }
         let group = try queries.group(withHistory: withHistory)
         return (
             group,
-            positions(of: group, try queries.committedOffsets(of: [group.id])[group.id.exact]?.get() ?? [:])
+            positions(
+                of: group, try queries.committedOffsets(of: [group.name])[group.name.exact]?.get() ?? [:])
         )
     }
 
     /// Without the groups that the caller may list but not describe, and those whose coordinator is unavailable.
     private func details(of ids: [String]) throws -> [ExactText: (
-        group: GroupQueries.Group, positions: [Position]
+        group: DescribedGroup, positions: [Position]
     )] {
         let ids = ids.filter { call.allows(Access(.describe, group: $0)) }
         let offsets = try queries.committedOffsets(of: ids)
         return try queries.describe(ids).compactMapValues { result in
-            guard let group = try? result.get(), let committed = try? offsets[group.id.exact]?.get() else {
+            guard let group = try? result.get(), let committed = try? offsets[group.name.exact]?.get() else {
                 return nil
             }
             return (group, positions(of: group, committed))
@@ -115,7 +121,7 @@ struct GroupViews {
     }
 
     /// All partitions of the group's topics: one without a commit may be the one that nobody reads.
-    private func positions(of group: GroupQueries.Group, _ committed: [TopicPartition: Int64]) -> [Position] {
+    private func positions(of group: DescribedGroup, _ committed: [TopicPartition: Int64]) -> [Position] {
         let image = call.image
         let topics = Set(committed.keys.map(\.topic) + group.members.flatMap { $0.partitions.map(\.topic) })
         return topics.filter { call.allows(Access(.describe, topic: $0)) }.flatMap { name in

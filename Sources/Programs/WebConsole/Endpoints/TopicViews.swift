@@ -15,14 +15,16 @@ struct TopicViews {
         let (image, origin, showsInternal) = (
             call.image, call.caller.origin(), call.parameters["internal"]?.isTrue == true
         )
-        let names = call.index.sortedTopicNames(in: image).filter {
-            (showsInternal || !TopicName.isInternal($0))
-                && call.host.access.allows(Access(.describe, topic: $0), origin, in: image)
+        var names = call.index.sortedTopicNames(in: image, includingInternal: showsInternal)
+        if let authorizer = call.host.broker.config.authorizer, !authorizer.isSuperUser(origin.principal) {
+            names.removeAll {
+                !authorizer.allows(Access(.describe, topic: $0), for: origin, acls: image.acls)
+            }
         }
         let page: Page<String>
         if call.text("sort") == "size" {
             try queries.requireDescribeCluster()
-            let sizes = queries.sizes(of: nil, timeoutMs: 5000).reduce(into: [String: Int64]()) {
+            let sizes = try queries.sizes(of: nil, timeoutMs: 5000).reduce(into: [String: Int64]()) {
                 $0[$1.key.topic, default: 0] += $1.value.values.max() ?? 0
             }
             page = call.page(
@@ -47,15 +49,17 @@ struct TopicViews {
         let details = try details(of: page.items.map { place($0.partitionIndex) })
         return page.json { partition in
             let place = place(partition.partitionIndex)
-            return [
+            let head: JSON = [
                 "partition": .of(partition.partitionIndex),
                 "leader": partition.leaderId < 0 ? .null : .of(partition.leaderId),
-                "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes),
-                "isr": .of(partition.isrNodes),
-                "offlineReplicas": .of(partition.offlineReplicas),
                 "startOffset": .of(details.starts[place]?.offset),
                 "endOffset": .of(details.ends[place]?.offset), "sizeBytes": .of(details.sizes[place]),
             ]
+            return head.adding(
+                call.unlessRestricted([
+                    "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes),
+                    "isr": .of(partition.isrNodes), "offlineReplicas": .of(partition.offlineReplicas),
+                ]))
         }
     }
 
@@ -64,7 +68,7 @@ struct TopicViews {
     ) {
         let starts = try queries.offsets(of: places, at: PartitionQueries.earliest)
         let ends = try queries.offsets(of: places.filter { starts[$0] != nil }, at: PartitionQueries.latest)
-        return (starts, ends, queries.sizes(of: places).compactMapValues { $0.values.max() })
+        return (starts, ends, try queries.sizes(of: places).compactMapValues { $0.values.max() })
     }
 
     private func summaries(of topics: [PartitionQueries.Topic]) throws -> [JSON] {
@@ -76,10 +80,9 @@ struct TopicViews {
                 let known = places.compactMap(amount)
                 return known.count == places.count ? .int(known.reduce(0, &+)) : .null
             }
-            return [
-                "name": .of(topic.name), "id": .string(topic.topicId.description),
+            let head: JSON = [
+                "name": .of(topic.name),
                 "internal": .bool(topic.isInternal), "partitions": .of(places.count),
-                "replicationFactor": .of(topic.partitions.map(\.replicaNodes.count).min() ?? 0),
                 "leaderlessPartitions": .of(topic.partitions.count { $0.leaderId < 0 }),
                 "underReplicatedPartitions": .of(
                     topic.partitions.count { $0.isrNodes.count < $0.replicaNodes.count }),
@@ -88,6 +91,11 @@ struct TopicViews {
                     ends[place].flatMap { end in starts[place].map { end.offset - $0.offset } }
                 },
             ]
+            return head.adding(
+                call.unlessRestricted([
+                    "id": .string(topic.topicId.description),
+                    "replicationFactor": .of(topic.partitions.map(\.replicaNodes.count).min() ?? 0),
+                ]))
         }
     }
 

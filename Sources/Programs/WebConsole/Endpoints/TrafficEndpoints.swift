@@ -78,7 +78,7 @@ struct TrafficEndpoints {
         [DescribeClusterResponse.Statistics], missing: JSON
     ) {
         try PartitionQueries(call).requireDescribeCluster()
-        let statistics = call.kafka.callEach(request, on: brokers).mapValues(\.statistics).filter {
+        let statistics = try call.kafka.callEach(request, on: brokers).mapValues(\.statistics).filter {
             $0.value.timeMs > 0
         }
         return (Array(statistics.values), .of(brokers.filter { statistics[$0] == nil }.map(\.value)))

@@ -54,7 +54,7 @@ struct ZnodeViews {
             "ephemeralOwner": stat.ephemeralOwner == 0
                 ? .null : .string("0x" + String(UInt64(bitPattern: stat.ephemeralOwner), radix: 16)),
         ]
-        return description.adding(.object([RecordJSON.field("data", data?[...])]))
+        return description.adding(.object([JSON.field("data", data?[...])]))
     }
 
     func children() throws -> JSON {

@@ -1,6 +1,8 @@
 import CLinux
 import Client
 import Glibc
+import Loops
+import Messages
 import Platform
 import Vocabulary
 import Wire
@@ -33,7 +35,7 @@ final class BrokerSocket: Sendable {
     }
 
     func receive<Request: RequestMessage>(responseTo type: Request.Type, version: Int16, by deadline: Instant)
-        throws(APIError) -> Request.Response
+        throws(APIError) -> (response: Request.Response, throttleMs: Int32)
     {
         let length = try read(4, by: deadline).reduce(0) { $0 << 8 | Int($1) }
         guard length <= Self.responseBytesMax else {
@@ -45,7 +47,20 @@ final class BrokerSocket: Sendable {
         var at = 0
         do throws(WireError) {
             _ = try ResponseHeader(frame.span.bytes, &at, version: version >= Request.flexibleFrom ? 1 : 0)
-            return try Request.Response(frame.span.bytes, &at, version: version)
+            var body = at
+            let response = try Request.Response(frame.span.bytes, &at, version: version)
+            guard
+                case .at(let offset) = ApiKey(rawValue: Request.apiKey).flatMap({
+                    ThrottleField($0, version: version)
+                })
+            else {
+                let own =
+                    (response as? ProduceResponse)?.throttleTimeMs
+                    ?? (response as? FetchResponse)?.throttleTimeMs
+                return (response, own ?? 0)
+            }
+            body += offset
+            return (response, try readInt32(frame.span.bytes, &body, "throttleTimeMs"))
         } catch {
             throw APIError(500, "INTERNAL_ERROR", "The response to \(Request.self) does not decode: \(error)")
         }

@@ -14,15 +14,16 @@ final class ClusterIndex: Sendable {
         var notableTopics: [String: ClusterView.Topic] = [:]
     }
 
-    private let names: Mutex<(offset: Offset, names: [String])?> = Mutex(nil)
+    private let names: Mutex<(offset: Offset, all: [String], ordinary: [String])?> = Mutex(nil)
     private let summary: Mutex<(offset: Offset, summary: Summary)?> = Mutex(nil)
 
-    func sortedTopicNames(in image: ClusterImage) -> [String] {
+    func sortedTopicNames(in image: ClusterImage, includingInternal: Bool) -> [String] {
         names.withLock { cached in
             if cached?.offset != image.lastOffset {
-                cached = (image.lastOffset, image.topicIDs.keys.sorted().map(\.text))
+                let all = image.topicIDs.keys.sorted().map(\.text)
+                cached = (image.lastOffset, all, all.filter { !TopicName.isInternal($0) })
             }
-            return cached!.names
+            return includingInternal ? cached!.all : cached!.ordinary
         }
     }
 

@@ -1,6 +1,9 @@
 import Glibc
 import Host
 import Loops
+import Messages
+import Metadata
+import Partitions
 import Platform
 import Server
 import Synchronization
@@ -9,7 +12,18 @@ import Vocabulary
 /// Keeps connections to the request pipeline between HTTP requests, since each has its own connections to other brokers.
 final class ConnectionPool: Sendable {
     /// A quota pauses a whole connection. With one for each purpose, a busy producer can still read.
-    enum Purpose: Hashable { case produce, fetch, admin }
+    enum Purpose: Hashable {
+        case produce, fetch, topicChange, other
+
+        init(_ apiKey: Int16) {
+            switch ApiKey(rawValue: apiKey) {
+            case .produce: self = .produce
+            case .fetch: self = .fetch
+            case .createTopics, .createPartitions, .deleteTopics: self = .topicChange
+            default: self = .other
+            }
+        }
+    }
 
     struct Key: Hashable {
         let caller: APIAccess.Caller
@@ -27,18 +41,21 @@ final class ConnectionPool: Sendable {
         /// Oldest first.
         var idle: [(key: Key, socket: BrokerSocket, since: Instant)] = []
         var throttledUntil: [Quota: Instant] = [:]
+        /// Of the quotas that caused these delays. As on any connection, a change of quotas ends them.
+        var generation: UInt64 = 0
         var isSweeping: Bool = false
     }
 
     private static let idleMax: Int = 64
     private static let idleMs: Int64 = 30_000
-    /// A longer delay is left to the client.
-    private static let throttleWaitMaxMs: Int64 = 500
+    /// A longer delay is left to the client. By default, `request_percentage` causes at most this one.
+    private static let throttleWaitMaxMs: Int64 = 1000
 
     private let reactor: Reactor
+    private let broker: Broker
     private let state: Mutex<State> = Mutex(State())
 
-    init(_ reactor: Reactor) { self.reactor = reactor }
+    init(_ host: ConsoleHost) { (reactor, broker) = (host.reactor, host.broker) }
 
     func take(_ key: Key) throws(APIError) -> BrokerSocket {
         try awaitQuota(key)
@@ -57,6 +74,7 @@ final class ConnectionPool: Sendable {
         let now = SystemClock.instant()
         let needsSweeper = state.withLock { state in
             if throttleMs > 0 {
+                state.throttledUntil = state.throttledUntil.filter { $0.value > now }
                 state.throttledUntil[Quota(principal: key.caller.principal, purpose: key.purpose)] =
                     now.adding(milliseconds: Int64(throttleMs))
             }
@@ -70,26 +88,24 @@ final class ConnectionPool: Sendable {
 
     private func awaitQuota(_ key: Key) throws(APIError) {
         let quota = Quota(principal: key.caller.principal, purpose: key.purpose)
-        guard let until = state.withLock({ $0.throttledUntil[quota] }) else { return }
-        let delayMs = (until - SystemClock.instant()) / 1_000_000
-        if delayMs <= Self.throttleWaitMaxMs { return _ = usleep(UInt32(max(0, delayMs) * 1000)) }
-        var error = APIError(429, "QUOTA_EXCEEDED", "A client quota is exceeded. Retry in \(delayMs) ms.")
-        error.headers = [("retry-after", "\((delayMs + 999) / 1000)")]
-        throw error
+        let generation = broker.topology.current().image.clientQuotas.generation
+        let until = state.withLock { state in
+            if state.generation != generation { (state.generation, state.throttledUntil) = (generation, [:]) }
+            return state.throttledUntil[quota]
+        }
+        guard let delayMs = until.map({ ($0 - SystemClock.instant()) / 1_000_000 }), delayMs > 0 else {
+            return
+        }
+        guard delayMs <= Self.throttleWaitMaxMs else { throw .quotaExceeded(delayMs: delayMs) }
+        usleep(UInt32(delayMs * 1000))
     }
 
-    /// Also forgets delays, so that raising a quota ends them. The broker still enforces the rest.
     private func sweepUntilEmpty() {
         repeat {
             sleep(10)
         } while state.withLock({ state in
             let now = SystemClock.instant()
-            let expired = state.idle.filter { now >= $0.since.adding(milliseconds: Self.idleMs) }
-            state.idle.removeFirst(expired.count)
-            for entry in expired {
-                state.throttledUntil[
-                    Quota(principal: entry.key.caller.principal, purpose: entry.key.purpose)] = nil
-            }
+            state.idle.removeAll { now >= $0.since.adding(milliseconds: Self.idleMs) }
             state.isSweeping = !state.idle.isEmpty
             return state.isSweeping
         })

@@ -17,12 +17,25 @@ struct KafkaSession {
         fileprivate let version: Int16
         fileprivate let deadline: Instant
 
-        func response() throws -> Request.Response {
-            let response = try socket.get().receive(responseTo: Request.self, version: version, by: deadline)
-            let throttleMs =
-                (response as? ProduceResponse)?.throttleTimeMs ?? (response as? FetchResponse)?.throttleTimeMs
-            pool.give(try socket.get(), key, throttleMs: throttleMs ?? 0)
+        func response() throws(APIError) -> Request.Response {
+            let (response, throttleMs) = try socket.get().receive(
+                responseTo: Request.self, version: version, by: deadline)
+            pool.give(try socket.get(), key, throttleMs: throttleMs)
+            if KafkaSession.errors(in: response, version: version).contains(.throttlingQuotaExceeded) {
+                var error = APIError(
+                    .throttlingQuotaExceeded, "It is exceeded.", about: "the quota controller_mutation_rate")
+                error.setRetryAfter(milliseconds: Int64(throttleMs))
+                throw error
+            }
             return response
+        }
+
+        /// Nil if the broker did not respond. The caller's own quota is not mistaken for an outage.
+        func responseInTime() throws(APIError) -> Request.Response? {
+            do { return try response() } catch {
+                if error.status == 429 { throw error }
+                return nil
+            }
         }
     }
 
@@ -30,6 +43,7 @@ struct KafkaSession {
     static let changeTimeoutMs: Int32 = 10_000
     /// For details that a page can do without. It keeps a silent broker from delaying the page.
     static let detailTimeoutMs: Int64 = 1000
+    private static let retryMs: Int64 = 2000
 
     private let caller: APIAccess.Caller
     private let pool: ConnectionPool
@@ -39,14 +53,14 @@ struct KafkaSession {
     func send<Request: RequestMessage>(
         _ request: Request, to broker: BrokerID? = nil, timeoutMs: Int64 = 15_000
     ) -> Pending<Request> {
-        let purpose: ConnectionPool.Purpose =
-            request is ProduceRequest ? .produce : request is FetchRequest ? .fetch : .admin
-        let key = ConnectionPool.Key(caller: caller, purpose: purpose, broker: broker)
-        let (version, deadline) = (
-            Self.version(of: Request.apiKey), SystemClock.instant().adding(milliseconds: timeoutMs)
-        )
+        let key = ConnectionPool.Key(
+            caller: caller, purpose: ConnectionPool.Purpose(Request.apiKey), broker: broker)
+        let version = Self.version(of: Request.apiKey)
+        // Taking a connection may wait for a quota, which does not count as the broker's time.
+        let taken = Result { () throws(APIError) in try pool.take(key) }
+        let deadline = SystemClock.instant().adding(milliseconds: timeoutMs)
         let socket = Result { () throws(APIError) in
-            let socket = try pool.take(key)
+            let socket = try taken.get()
             try socket.send(request, version: version, by: deadline)
             return socket
         }
@@ -61,14 +75,37 @@ struct KafkaSession {
 
     /// Repeats a request for up to two seconds while a leader or coordinator is not ready. The request had no effect then.
     func callWithRetries<Request: RequestMessage>(_ request: Request) throws -> Request.Response {
-        let deadline = SystemClock.instant().adding(milliseconds: 2000)
+        let deadline = SystemClock.instant().adding(milliseconds: Self.retryMs)
         while true {
             let response = try call(request)
-            var isTransient = false
-            response.forEachErrorCode(version: Self.version(of: Request.apiKey)) {
-                isTransient = isTransient || Self.transient.contains(.of($0))
+            guard Self.isTransient(response, to: request), SystemClock.instant() < deadline else {
+                return response
             }
-            guard isTransient, SystemClock.instant() < deadline else { return response }
+            usleep(50_000)
+        }
+    }
+
+    /// The same in parallel. A request without a response is left out.
+    func callAllWithRetries<Request: RequestMessage>(_ requests: [Request], timeoutMs: Int64) throws
+        -> [Request.Response]
+    {
+        let deadline = SystemClock.instant().adding(milliseconds: Self.retryMs)
+        var (open, responses) = (requests, [Request.Response]())
+        while true {
+            let results = try open.map { ($0, send($0, timeoutMs: timeoutMs)) }.compactMap {
+                request, pending in
+                try pending.responseInTime().map { (request: request, response: $0) }
+            }
+            let mayRetry = SystemClock.instant() < deadline
+            open = []
+            for (request, response) in results {
+                if mayRetry, Self.isTransient(response, to: request) {
+                    open.append(request)
+                } else {
+                    responses.append(response)
+                }
+            }
+            if open.isEmpty { return responses }
             usleep(50_000)
         }
     }
@@ -76,15 +113,27 @@ struct KafkaSession {
     /// In parallel. Brokers that do not respond in time are missing from the result.
     func callEach<Request: RequestMessage>(
         _ request: Request, on brokers: [BrokerID], timeoutMs: Int64 = detailTimeoutMs
-    ) -> [BrokerID: Request.Response] {
+    ) throws -> [BrokerID: Request.Response] {
         let pending = brokers.map { ($0, send(request, to: $0, timeoutMs: timeoutMs)) }
-        return pending.reduce(into: [:]) { $0[$1.0] = try? $1.1.response() }
+        return try pending.reduce(into: [:]) { $0[$1.0] = try $1.1.responseInTime() }
     }
 
     static let transient: Set<ErrorCode> = [
         .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notLeaderOrFollower,
         .leaderNotAvailable, .offsetNotAvailable,
     ]
+
+    private static func isTransient<Request: RequestMessage>(
+        _ response: Request.Response, to request: Request
+    ) -> Bool {
+        !errors(in: response, version: version(of: Request.apiKey)).isDisjoint(with: transient)
+    }
+
+    private static func errors(in response: some ResponseMessage, version: Int16) -> Set<ErrorCode> {
+        var errors: Set<ErrorCode> = []
+        response.forEachErrorCode(version: version) { errors.insert(.of($0)) }
+        return errors
+    }
 
     /// The latest, except where that identifies topics only by id.
     private static func version(of apiKey: Int16) -> Int16 {

@@ -12,6 +12,8 @@ struct PartitionQueries {
     static let latest: Int64 = -1
     static let earliest: Int64 = -2
 
+    private static let leaderTimeoutMs: Int64 = 5000
+
     private let call: APICall
 
     init(_ call: APICall) { self.call = call }
@@ -76,9 +78,9 @@ struct PartitionQueries {
         }
         let responses =
             isRequired
-            ? try requests.map(call.kafka.callWithRetries)
-            : requests.map { call.kafka.send($0, timeoutMs: KafkaSession.detailTimeoutMs) }.compactMap {
-                try? $0.response()
+            ? try call.kafka.callAllWithRetries(requests, timeoutMs: Self.leaderTimeoutMs)
+            : try requests.map { call.kafka.send($0, timeoutMs: KafkaSession.detailTimeoutMs) }.compactMap {
+                try $0.responseInTime()
             }
         var found: Offsets = [:]
         for topic in responses.flatMap(\.topics) {
@@ -91,7 +93,7 @@ struct PartitionQueries {
 
     /// The size of each replica on a running broker. Empty without permission.
     /// - Parameter places: nil for all.
-    func sizes(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs)
+    func sizes(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs) throws
         -> [TopicPartition: [BrokerID: Int64]]
     {
         guard places?.isEmpty != true, call.allows(Access(.describe, .cluster)) else { return [:] }
@@ -104,7 +106,7 @@ struct PartitionQueries {
             }
         }
         var sizes: [TopicPartition: [BrokerID: Int64]] = [:]
-        for (broker, response) in call.kafka.callEach(request, on: runningBrokers, timeoutMs: timeoutMs) {
+        for (broker, response) in try call.kafka.callEach(request, on: runningBrokers, timeoutMs: timeoutMs) {
             for topic in response.results.flatMap(\.topics) {
                 for partition in topic.partitions where !partition.isFutureKey {
                     sizes[

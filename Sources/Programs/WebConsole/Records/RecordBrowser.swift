@@ -36,7 +36,7 @@ struct RecordBrowser {
     private var unavailable: [Int32: Int64?] = [:]
     private var scanned: (records: Int, bytes: Int) = (0, 0)
     private var isThrottled: Bool = false
-    /// A leader changed during the read. The response has a cursor, with which the client gets the rest.
+    /// A partition lost its leader during the read or between two pages. The response has a cursor, with which the client gets the rest.
     private var hasLostPartition: Bool = false
 
     init(_ call: APICall) throws {
@@ -49,7 +49,9 @@ struct RecordBrowser {
         let (starts, ends) = (
             try source.offsets(at: PartitionQueries.earliest), try source.offsets(at: PartitionQueries.latest)
         )
-        let resumed = try call.text("cursor").map(source.positions) ?? [:]
+        let cursor = try call.text("cursor").map(source.parse)
+        let resumed = cursor?.positions ?? [:]
+        let window = max(1, min(Int64(limit / source.partitions.count + 1), cursor?.hint ?? .max))
         // Backwards, a position is the offset after the first record to return.
         let step: Int64 = isBackwards ? 1 : 0
         var byTime: [Int32: Int64]?
@@ -62,6 +64,7 @@ struct RecordBrowser {
                 resumed[partition] != nil || byTime == nil || byTime?[partition] != nil
             else {
                 unavailable[partition] = .some(resumed[partition])
+                if resumed[partition] != nil { hasLostPartition = true }
                 continue
             }
             let sought =
@@ -69,7 +72,7 @@ struct RecordBrowser {
             let position = min(max(resumed[partition] ?? sought ?? (isBackwards ? end : start), start), end)
             readers[partition] = Reader(
                 unread: isBackwards ? start..<position : position..<end,
-                window: Int64(limit / source.partitions.count + 1))
+                window: window)
         }
         if readers.isEmpty { throw APIError(.leaderNotAvailable, about: "topic \(source.name)") }
     }
@@ -101,8 +104,11 @@ struct RecordBrowser {
                 ? reader.matches.first.map { $0.offset + 1 } ?? reader.unread.upperBound
                 : reader.matches.first?.offset ?? reader.unread.lowerBound
         }
+        // Under a quota, finding a window that fits one fetch can take several requests.
+        let window = isBackwards && !hasBudget ? readers.values.map(\.window).min() : nil
         return [
-            "items": .array(items), "next": isAtEnd ? .null : .string(source.cursor(of: positions)),
+            "items": .array(items),
+            "next": isAtEnd ? .null : .string(source.cursor(of: positions, hint: window)),
             "stoppedBy": .string(isAtEnd ? "end" : items.count == limit ? "limit" : "budget"),
             "scannedRecords": .of(scanned.records),
             "scannedBytes": .of(scanned.bytes), "unavailablePartitions": .of(unavailable.keys.sorted()),
@@ -121,6 +127,8 @@ struct RecordBrowser {
         isThrottled = fetched.isThrottled
         let isEmpty = !isThrottled && fetched.chunks.values.allSatisfy(\.bytes.isEmpty)
         for (partition, var reader) in waiting {
+            // The response was full before the partition's leader was asked.
+            if !isEmpty, fetched.chunks[partition]?.highWatermark == -1 { continue }
             // A new leader's high watermark may lag.
             guard let chunk = fetched.chunks[partition],
                 !chunk.bytes.isEmpty || chunk.highWatermark.value >= reader.unread.upperBound

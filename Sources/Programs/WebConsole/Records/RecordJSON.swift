@@ -1,12 +1,13 @@
 import Client
 import ClientRuntime
-import Cryptography
 import Records
 import Vocabulary
 
 /// Filters records, and writes them as `needletail consume --format json` does.
 struct RecordJSON {
     private static let headersMax: Int = 10_000
+    /// Of a key, a value, or all headers. A small compressed batch can hold a far larger record.
+    private static let encodedBytesMax: Int = 8 << 20
 
     private let search: TextSearch?
     private let fieldBytesMax: Int
@@ -41,6 +42,8 @@ struct RecordJSON {
         var (isTruncated, total) = (false, 200)
         func copy(_ range: Range<Int>?) -> ArraySlice<UInt8>? {
             guard let range else { return nil }
+            let fieldBytesMax = min(
+                fieldBytesMax, payload.extracting(range).withUnsafeBytes(Self.countThatFits))
             var bytes = payload.extracting(range).withUnsafeBytes {
                 ArraySlice($0.prefix(min(range.count - 1, fieldBytesMax) + 1))
             }
@@ -54,20 +57,16 @@ struct RecordJSON {
             return bytes
         }
         var (ranges, headerBytes) = ([(name: Range<Int>, value: Range<Int>?)](), 0)
+        let headerBytesMax = min(fieldBytesMax, Self.encodedBytesMax / 6)
         try? forEachHeader(of: record.view, in: payload) { name, value in
             headerBytes += 1 + name.count + (value?.count ?? 0)
-            if headerBytes <= fieldBytesMax, ranges.count < Self.headersMax { ranges.append((name, value)) }
+            if headerBytes <= headerBytesMax, ranges.count < Self.headersMax { ranges.append((name, value)) }
         }
         var headers: [JSON] = []
         for range in ranges {
-            let name = copy(range.name) ?? []
-            let exact = Self.field("name", name)
-            let names =
-                exact.0 == "name"
-                ? [exact] : [("name", .string(String(decoding: name, as: UTF8.self))), exact]
-            headers.append(.object(names + [Self.field("value", copy(range.value))]))
+            headers.append(.header(name: copy(range.name) ?? [], value: copy(range.value)))
         }
-        let fields = [Self.field("key", copy(record.view.key)), Self.field("value", copy(record.view.value))]
+        let fields = [JSON.field("key", copy(record.view.key)), JSON.field("value", copy(record.view.value))]
         let head: JSON = [
             "topic": .string(place.topic), "partition": .of(place.partition),
             "offset": .int(record.offset.value),
@@ -82,10 +81,13 @@ struct RecordJSON {
         return (.object(head.members + fields + rest.members), total + 100 * headers.count)
     }
 
-    static func field(_ name: String, _ bytes: ArraySlice<UInt8>?) -> (String, JSON) {
-        guard let bytes else { return (name, .null) }
-        return JSON.text(bytes).map { (name, .string($0)) } ?? (
-            name + "Base64", .string(Base64.encode(Array(bytes)))
-        )
+    /// How many of the bytes fit the limit once JSON has escaped them. A control character takes six.
+    private static func countThatFits(_ bytes: UnsafeRawBufferPointer) -> Int {
+        if 6 * bytes.count <= encodedBytesMax { return bytes.count }
+        var room = encodedBytesMax
+        return bytes.firstIndex { byte in
+            room -= byte < 0x20 ? 6 : 1
+            return room < 0
+        } ?? bytes.count
     }
 }

@@ -49,7 +49,12 @@ struct RecordProducer {
                 .of(outcome.errorCode), Self.reason(of: outcome),
                 about: "partition \(topic.name ?? "")-\(outcome.index)")
         }
-        if errors.count == batches.count, let error = errors[entries[0].partition] { throw error }
+        // One error must not hide another after which records may have been stored.
+        if errors.count == batches.count, Set(errors.values.map(\.code)).count == 1,
+            let error = errors[entries[0].partition]
+        {
+            throw error
+        }
         let items = entries.map { entry -> JSON in
             guard let outcome = outcomes[entry.partition], outcome.errorCode == 0 else {
                 return ["partition": .of(entry.partition), "error": errors[entry.partition]?.json ?? .null]

@@ -12,7 +12,7 @@ struct RecordSource {
     }
 
     static let partitionsMax: Int = 500
-    private static let batchBytesMax: Int = 128 << 20
+    private static let batchBytesMax: Int = 64 << 20
 
     let name: String
     /// Ascending, and without gaps.
@@ -101,7 +101,7 @@ struct RecordSource {
         } catch {
             throw APIError(
                 422, "UNREADABLE_BATCH",
-                "A batch of \(chunk.place) from offset \(chunk.from) on cannot be read: \(error). Start at a later offset."
+                "A batch of \(chunk.place) from offset \(chunk.from) on cannot be read: \(error). Start at a later offset, or use a Kafka client."
             )
         }
         return next.value
@@ -110,20 +110,28 @@ struct RecordSource {
     private var scope: String { "\(id)" + (call.integer("partition").map { "~\($0)" } ?? "") }
 
     /// The positions of all partitions as one token. An unknown one is empty.
-    func cursor(of positions: [Int32: Int64]) -> String {
+    /// - Parameter hint: a number that the reader needs to continue.
+    func cursor(of positions: [Int32: Int64], hint: Int64?) -> String {
         ([scope] + partitions.map { positions[$0].map(String.init) ?? "" }).joined(separator: ".")
+            + (hint.map { ":\($0)" } ?? "")
     }
 
-    func positions(in cursor: String) throws -> [Int32: Int64] {
-        let parts = cursor.split(separator: ".", omittingEmptySubsequences: false)
-        guard parts[0] == scope, parts.count - 1 <= partitions.count,
+    /// - Returns: also the number of partitions that the cursor covers.
+    func parse(cursor: String) throws -> (positions: [Int32: Int64], count: Int, hint: Int64?) {
+        let halves = cursor.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+        let parts = halves[0].split(separator: ".", omittingEmptySubsequences: false)
+        let hint = halves.dropFirst().first.flatMap { Int64($0) }
+        guard parts[0] == scope, halves.count == 1 || hint != nil, parts.count - 1 <= partitions.count,
             parts.dropFirst().allSatisfy({ $0.isEmpty || Int64($0) ?? -1 >= 0 })
         else {
             throw APIError.invalid(
                 "The cursor is not from a read of these partitions, or the topic was re-created. Start again without it."
             )
         }
-        return zip(partitions, parts.dropFirst()).reduce(into: [:]) { $0[$1.0] = Int64($1.1) }
+        let positions = zip(partitions, parts.dropFirst()).reduce(into: [Int32: Int64]()) {
+            $0[$1.0] = Int64($1.1)
+        }
+        return (positions, parts.count - 1, hint)
     }
 
     private static func wholeBatches(_ bytes: [UInt8]) -> [UInt8] {

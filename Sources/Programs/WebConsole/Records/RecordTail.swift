@@ -17,7 +17,7 @@ struct RecordTail {
     /// A partition that has had no leader yet is missing.
     private var positions: [Int32: Int64]
     /// Where such a partition starts: at its first record since the tail was opened, or at its earliest.
-    private let fallback: Int64
+    private var fallback: Int64
     private var events: [UInt8] = []
 
     init(_ call: APICall) throws {
@@ -27,9 +27,12 @@ struct RecordTail {
         fallback = isFromStart ? PartitionQueries.earliest : SystemClock.timestamp().milliseconds
         positions = try source.offsets(at: isFromStart ? PartitionQueries.earliest : PartitionQueries.latest)
         if let id = call.request.headers["last-event-id"].first, !id.isEmpty {
+            let cursor = try source.parse(cursor: id)
+            positions = cursor.positions
             // Partitions that were added since then start at 0.
-            for partition in source.partitions.dropFirst(id.count { $0 == "." }) { positions[partition] = 0 }
-            positions.merge(try source.positions(in: id)) { $1 }
+            for partition in source.partitions.dropFirst(cursor.count) { positions[partition] = 0 }
+            fallback = max(PartitionQueries.earliest, cursor.hint ?? fallback)
+            try startMissingPartitions()
         }
     }
 
@@ -69,6 +72,10 @@ struct RecordTail {
         }
         for partition in current.partitions.dropFirst(source.partitions.count) { positions[partition] = 0 }
         source = current
+        try startMissingPartitions()
+    }
+
+    private mutating func startMissingPartitions() throws {
         guard positions.count < source.partitions.count else { return }
         // In this order, so that no record can arrive between "none since then" and the end.
         let ends = try source.offsets(at: PartitionQueries.latest)
@@ -130,7 +137,9 @@ struct RecordTail {
     }
 
     private mutating func append(_ name: String?, _ data: JSON) {
-        events += "\(name.map { "event: \($0)\n" } ?? "")id: \(source.cursor(of: positions))\ndata: ".utf8
+        let id = source.cursor(
+            of: positions, hint: positions.count < source.partitions.count ? fallback : nil)
+        events += "\(name.map { "event: \($0)\n" } ?? "")id: \(id)\ndata: ".utf8
         events += JSONCodec.encode(data)
         events += "\n\n".utf8
     }

@@ -23,6 +23,11 @@ struct APICall {
     /// For leaving out optional details without an audited denial.
     func allows(_ access: Access) -> Bool { host.access.allows(access, caller.origin(), in: image) }
 
+    /// For the fields of an object that neither `/metrics` nor `/health` shows. A restricted caller gets nulls.
+    func unlessRestricted(_ fields: JSON) -> JSON {
+        caller.isRestricted ? .object(fields.members.map { ($0.0, .null) }) : fields
+    }
+
     /// The page that the parameters `search`, `cursor` and `limit` select.
     /// - Parameter key: unique. A cursor is a key, so that paging neither skips nor repeats items when others change.
     func page<Item>(
@@ -34,7 +39,11 @@ struct APICall {
         }
         if !isSorted { items = items.map { (key($0).exact, $0) }.sorted { $0.0 < $1.0 }.map(\.1) }
         let (cursor, limit) = ((text("cursor") ?? "").exact, Int(integer("limit") ?? 100))
-        let start = items.firstIndex { key($0).exact >= cursor } ?? items.count
+        var (start, above) = (0, items.count)
+        while start < above {
+            let middle = (start + above) / 2
+            if key(items[middle]).exact >= cursor { above = middle } else { start = middle + 1 }
+        }
         let end = min(items.count, start + limit)
         return Page(
             items: Array(items[start..<end]),

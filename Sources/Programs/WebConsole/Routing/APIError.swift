@@ -34,6 +34,16 @@ struct APIError: Error {
 
     static func invalid(_ message: String) -> APIError { APIError(400, "INVALID_REQUEST", message) }
 
+    static func quotaExceeded(delayMs: Int64) -> APIError {
+        var error = APIError(429, "QUOTA_EXCEEDED", "A client quota is exceeded. Retry in \(delayMs) ms.")
+        error.setRetryAfter(milliseconds: delayMs)
+        return error
+    }
+
+    mutating func setRetryAfter(milliseconds: Int64) {
+        headers = [("retry-after", "\(max(1, (milliseconds + 999) / 1000))")]
+    }
+
     /// - Throws: unless the code is 0.
     static func check(_ code: Int16, _ message: String? = nil, about subject: String) throws {
         if code != 0 { throw APIError(.of(code), message, about: subject) }

@@ -206,7 +206,7 @@ struct ClusterSurvey {
             var request = DescribeLogDirsRequest()
             request.topics = nil
             let answer = try asking { try session.call(request, to: .broker(BrokerID(broker.brokerId))) }
-            if answer.results.allSatisfy(\.isCordoned) { cordoned.insert(broker.brokerId) }
+            if !answer.acceptsReplicas { cordoned.insert(broker.brokerId) }
             for topic in answer.results.flatMap(\.topics) {
                 for partition in topic.partitions where !partition.isFutureKey {
                     sizes[TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: 0].raise(to: partition.partitionSize)

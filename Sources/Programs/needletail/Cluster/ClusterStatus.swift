@@ -142,8 +142,7 @@ struct ClusterBrokers: ParsableCommand {
         for (id, result) in zip(ids, results) {
             switch result {
             case .success(let response) where response.errorCode == 0:
-                let online = response.results.filter { $0.errorCode == 0 }
-                states[id] = !online.isEmpty && online.allSatisfy(\.isCordoned)
+                states[id] = response.isCordoned
             case .success: break
             case .failure(let error): complain("warning: cannot tell whether broker \(id) is cordoned: \(error)")
             }

@@ -63,7 +63,8 @@ struct DevClients {
             TerminalLine("# Kafka's tools and other Java clients"),
             command(
                 "kafka-topics.sh", "--bootstrap-server", bootstrap, "--command-config", javaPath, "--list"),
-            TerminalLine("# HTTP"),
+            TerminalLine(
+                "# The console is at https://\(http). The user and password are in librdkafka.properties."),
             command("curl", "--cacert", security.caPath, "https://\(http)/ready"),
             TerminalLine(""),
         ]

@@ -109,7 +109,8 @@ export class Tail {
       this.skipped += JSON.parse(fields.get("data")).records;
     } else if (name === "error") {
       const { code, message } = JSON.parse(fields.get("data")).error;
-      throw new ApiError(503, code, message);
+      // After any other error, reconnecting either succeeds or gets a response with the right status.
+      throw new ApiError(code === "UNREADABLE_BATCH" ? 422 : 503, code, message);
     } else if (name === undefined && fields.has("data")) {
       this.received += 1;
       if (this.records.unshift(JSON.parse(fields.get("data"))) > MAX_TAIL_RECORDS) this.records.pop();

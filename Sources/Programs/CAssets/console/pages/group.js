@@ -89,7 +89,7 @@ export function groupPage(id) {
   const header = pageHeader({
     title: name(id),
     parent: ["Consumer groups", "#/groups"],
-    badges: group && groupState(group),
+    badges: group?.state && groupState(group),
     actions: group && [
       opener("delete", "Delete group", { icon: "trash", kind: "risky" }),
       opener("reset", "Reset offsets", { icon: "rewind" }),
@@ -103,7 +103,7 @@ export function groupPage(id) {
       { label: "Members", value: count(group.members) },
       { label: "Lag", value: count(group.lagRecords) },
       { label: "Time lag", value: duration(group.lagSeconds) },
-      { label: "Protocol", value: words(group.type) },
+      { label: "Protocol", value: name(group.type && words(group.type)) },
       { label: "Assignor", value: name(group.assignor || null) },
       ...(group.epoch === null ? [] : [{ label: "Epoch", value: count(group.epoch) }]),
     ]),

@@ -17,7 +17,7 @@ const STATE_TONES = { Stable: "good", Empty: "neutral", Dead: "neutral" };
  * @returns {Content}
  */
 export function groupState({ state }) {
-  return badge(words(state), STATE_TONES[words(state)] ?? "warning");
+  return state === null ? muted(UNKNOWN) : badge(words(state), STATE_TONES[words(state)] ?? "warning");
 }
 
 function topicLinks({ topics }) {
@@ -39,7 +39,7 @@ export function groupList(topic) {
     columns: [
       ["Group", ({ id }) => h("a", { href: href(["groups", id, "offsets"]) }, name(id))],
       ["State", groupState],
-      ["Protocol", (group) => words(group.type)],
+      ["Protocol", (group) => name(group.type && words(group.type))],
       ["Topics", topicLinks],
       ["Members", (group) => count(group.members), "number"],
       ["Lag", (group) => count(group.lagRecords), "number"],

@@ -19,6 +19,7 @@ import { addPartitionsDialog, deleteTopicDialog, editConfigDialog, produceDialog
 import { topicHealth } from "./topics.js";
 
 function replicaChips({ replicas, isr, offlineReplicas }) {
+  if (replicas === null) return name(null);
   return h("div.badges", null, replicas.map((id) => {
     if (offlineReplicas.includes(id)) return badge(`${id} offline`, "danger");
     return isr.includes(id) ? badge(id) : badge(`${id} out of sync`, "warning");
@@ -35,8 +36,8 @@ function partitionList(topic) {
       ["Partition", link],
       ["Leader", ({ leader }) => (leader === null ? badge("None", "danger") : h("a", { href: href(["brokers", leader]) }, `Broker ${leader}`)), "nowrap"],
       ["Replicas", replicaChips],
-      ["ISR", ({ isr }) => isr.join(", ")],
-      ["Leader epoch", (row) => row.leaderEpoch, "number"],
+      ["ISR", ({ isr }) => name(isr?.join(", ") ?? null)],
+      ["Leader epoch", (row) => count(row.leaderEpoch), "number"],
       ["Start offset", (row) => count(row.startOffset), "number"],
       ["End offset", (row) => count(row.endOffset), "number"],
       ["Size", (row) => bytes(row.sizeBytes), "number"],
@@ -97,7 +98,7 @@ export function topicPage(topicName) {
       { label: "Records", value: count(topic.records) },
       { label: "Size", value: bytes(topic.sizeBytes) },
       { label: "Partitions", value: count(topic.partitions) },
-      { label: "Replication factor", value: topic.replicationFactor },
+      { label: "Replication factor", value: count(topic.replicationFactor) },
       { label: "Cleanup policy", value: name(topic.cleanupPolicy) },
     ]),
     tabs([

@@ -11,6 +11,8 @@ import { createTopicDialog } from "./topic-dialogs.js";
 
 /** @typedef {import("../lib/dom.js").Content} Content */
 
+const SIZE_ORDER_INTERVAL_MS = 30_000;
+
 /**
  * @param {any} topic
  * @returns {Content}
@@ -30,6 +32,8 @@ export function topicsPage() {
       label: "Topics",
       url: "topics",
       params: { sort, internal: param("internal") === "true" },
+      // This order takes the sizes of all partitions from every broker.
+      intervalMs: sort === "size" ? SIZE_ORDER_INTERVAL_MS : undefined,
       search: "Filter topics",
       filters: [
         toggleFilter("Internal topics", "internal"),
@@ -40,7 +44,7 @@ export function topicsPage() {
         ["Name", (topic) => [topicLink(topic.name), topic.internal && [" ", badge("Internal")]], "third"],
         ["State", topicHealth],
         ["Partitions", (topic) => count(topic.partitions), "number"],
-        ["Replicas", (topic) => topic.replicationFactor, "number"],
+        ["Replicas", (topic) => count(topic.replicationFactor), "number"],
         ["Cleanup", (topic) => name(topic.cleanupPolicy), "nowrap"],
         ["Records", (topic) => count(topic.records), "number"],
         ["Size", (topic) => bytes(topic.sizeBytes), "number"],
