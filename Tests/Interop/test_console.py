@@ -359,6 +359,49 @@ def test_the_tail_follows_pauses_and_skips(console, cluster, topic):
     assert len(console.rows("Records")) <= 100
 
 
+@pytest.mark.parametrize("query", ["", "?live=true"], ids=["stored", "tail"])
+def test_a_recreated_topic_shows_only_its_own_records(console, cluster, admin, topic, query):
+    cluster.create(topic)
+    cluster.write(topic, {0: [b"old"]})
+    console.open(f"topics/{topic}/records{query}")
+    if query:
+        console.expect_text("Waiting for records")
+        expect(console.page.get_by_role("group", name="Tail status")).to_contain_text("Live")
+        cluster.write(topic, {0: [b"old"]})
+    console.expect_rows("Records", ["Value"], [("old",)])
+    # The page must not notice the topic's absence.
+    held, pattern = [], f"**/api/v1/topics/{topic}"
+    console.page.route(pattern, lambda route: held.append(route))
+    console.wait(lambda: held)
+    result(admin.delete_topics([topic]))
+    eventually(lambda: all(topic not in cluster.topics(server) for server in cluster.servers), 30)
+    cluster.create(topic, [[1, 2, 3]])
+    cluster.write(topic, {0: [b"new"]})
+    console.page.unroute(pattern)
+    expect(console.figure("Partitions")).to_have_text("1")
+    if query:
+        expect(console.page.get_by_role("group", name="Tail status")).to_contain_text("Live0 received")
+        cluster.write(topic, {0: [b"new"]})
+    console.expect_rows("Records", ["Value"], [("new",)])
+
+
+def test_times_large_numbers_and_spaces_are_kept(new_console, cluster, topic):
+    # New York has this local time twice, an hour apart.
+    second, nanoseconds = 1_762_065_000_123, 1_700_000_000_123_456_789
+    cluster.create(topic, config={"message.timestamp.after.max.ms": str(2**63 - 1), "retention.ms": "-1"})
+    console = new_console(cluster.servers[0], timezone_id="America/New_York")
+    times = [second - 3_600_000, second, nanoseconds]
+    produce(cluster, topic, [{"key": "a   b", "value": "{\n  1\n}", "timestamp": time} for time in times])
+    console.open(f"topics/{topic}/records?timestamp={second}")
+    console.expect_rows("Records", ["Timestamp"], [("2025-11-02 01:30:00.123",), (nanoseconds,)])
+    console.expect_text("Times in America/New_York")
+    assert console.main.locator("td.clipped").all_inner_texts()[:2] == ["a   b", "{ 1 }"]
+    console.fill({"Contains": "a"})
+    console.click("Read")
+    console.wait(lambda: "search=a" in console.route)
+    assert f"timestamp={second}" in console.route
+
+
 # --- groups ---
 
 
@@ -408,6 +451,28 @@ def test_offsets_are_reset_as_previewed_and_the_group_is_deleted(console, cluste
     assert group not in [listed.group_id for listed in admin.list_consumer_groups().result(30).valid]
 
 
+def test_a_reset_is_not_committed_from_an_outdated_preview(console, cluster, admin, topic):
+    cluster.create(topic, [[1, 2, 3]])
+    cluster.write(topic, {0: [b"x"] * 10})
+    cluster.commit(topic, topic, 2)
+    result(admin.delete_records([TopicPartition(topic, 0, 6)]))
+    console.open(f"groups/{topic}/offsets")
+    console.click("Reset offsets")
+    console.fill({"Reset to": "Latest"})
+    console.click("Preview")
+    console.expect_rows("Preview", ["New offset", "Effect"], [(10, "Skips 4")])
+    cluster.write(topic, {0: [b"x"] * 10})
+    cluster.commit(topic, topic, 15)
+    console.click("Reset offsets")
+    expect(console.dialog).to_contain_text("nothing was reset")
+    console.expect_rows("Preview", ["Committed", "New offset"], [(15, 20)])
+    assert cluster.committed(topic, topic) == 15
+    # Records that arrive after the preview are not skipped.
+    cluster.write(topic, {0: [b"x"]})
+    console.confirm("Reset offsets")
+    assert cluster.committed(topic, topic) == 20
+
+
 # --- transactions, znodes and quotas ---
 
 
@@ -418,6 +483,8 @@ def test_a_transaction_is_open_until_it_commits(console, cluster, topic):
     producer.begin_transaction()
     producer.produce(topic, b"x", partition=1)
     producer.flush(30)
+    console.open(f"topics/{topic}")
+    console.expect_text("An open transaction hides")
     console.open("transactions?open=true")
     console.expect_row("Transactions", {"Transactional id": MARKUP, "State": "Ongoing", "Partitions": f"{topic} 1"})
     producer.commit_transaction(30)
@@ -611,7 +678,8 @@ def test_a_broker_is_cordoned_and_drained_as_planned(new_console, new_cluster):
     console.click("Uncordon")
     expect(console.button("Cordon")).to_be_visible()
     cluster.servers[1].kill()
-    cluster.tool("topic", "reassign", "moved", "--partition", 0, "--replicas", "1,2")
+    # The command fails while the metadata still names the killed broker as the controller.
+    eventually(lambda: "moving to" in cluster.tool("topic", "reassign", "moved", "--replicas", "1,2", code=None), 30)
     console.open("reassignments")
     console.expect_rows("Reassignments", ["Topic", "Partition"], [("moved", 0)])
     console.expect_text("2 adding")

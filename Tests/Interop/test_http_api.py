@@ -133,11 +133,11 @@ def test_a_record_that_decompresses_to_a_huge_one_is_truncated(cluster, api, top
     assert (record["truncated"], record["valueSize"], len(record["value"])) == (True, 30 << 20, (8 << 20) // 6)
 
 
-def test_a_reset_without_a_topic_covers_the_partitions_with_a_commit(cluster, api, topic):
+def test_a_reset_without_a_topic_covers_every_partition_that_counts_as_lag(cluster, api, topic):
     cluster.create(topic)
     cluster.commit(topic, topic, 0)
     preview = api.call("POST", f"groups/{topic}/offsets/preview", {"to": "latest"})["items"]
-    assert [(entry["topic"], entry["partition"]) for entry in preview] == [(topic, 0)]
+    assert [(entry["topic"], entry["partition"]) for entry in preview] == [(topic, n) for n in range(3)]
 
 
 def test_a_tail_resumes_without_gaps_and_ends_with_its_topic(cluster, api):

@@ -109,6 +109,6 @@ struct GroupChanges {
                 .groupIdNotFound, "It has no committed offsets. Check its id, or name a topic.",
                 about: subject)
         }
-        return topics.flatMap(\.places).filter { committed[$0] != nil }.sorted()
+        return topics.flatMap(\.places).sorted()
     }
 }

@@ -1,6 +1,8 @@
 // @ts-check
 // Requests to the HTTP API, and the bearer token that they carry.
 
+import { parseExactly } from "./json.js";
+
 // Brokers behind one proxy share an origin, but each issues its own tokens.
 const TOKEN_KEY = `needletail.token:${location.pathname}`;
 const READ_TIMEOUT_MS = 15_000;
@@ -95,7 +97,7 @@ export async function request(method, url, { body, signal } = {}) {
   signal?.addEventListener("abort", abort);
   try {
     const response = await send(method, url, { body, signal: controller.signal });
-    return response.status === 204 ? null : await response.json().catch(() => Promise.reject(noResponse(method)));
+    return response.status === 204 ? null : await response.text().then(parseExactly).catch(() => Promise.reject(noResponse(method)));
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener("abort", abort);

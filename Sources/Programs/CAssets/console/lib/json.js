@@ -1,5 +1,5 @@
 // @ts-check
-// Indents JSON by its tokens. Parsing and serializing would round large numbers, and drop repeated keys.
+// Parses and indents JSON without rounding large numbers. Indenting works on tokens, which also keeps repeated keys.
 
 /** @typedef {{kind: "key" | "string" | "number" | "literal" | "plain", text: string}} Token */
 
@@ -19,6 +19,15 @@ export function isJson(text) {
   } catch {
     return false;
   }
+}
+
+/**
+ * @param {string} text
+ * @returns {any} An integer above 2^53 stays a string of its digits, if the browser gives access to the source.
+ */
+export function parseExactly(text) {
+  const keepDigits = (_, value, { source = "" } = {}) => (/^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? source : value);
+  return /\d{16}/.test(text) ? JSON.parse(text, keepDigits) : JSON.parse(text);
 }
 
 function endOfMatch(pattern, text, start) {

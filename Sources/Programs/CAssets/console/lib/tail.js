@@ -2,6 +2,7 @@
 // Follows a topic by server-sent events. EventSource cannot send a bearer token, so this reads a fetch stream.
 
 import { ApiError, noResponse, send } from "./api.js";
+import { parseExactly } from "./json.js";
 import { redraw } from "./view.js";
 
 export const MAX_TAIL_RECORDS = 100;
@@ -68,6 +69,8 @@ export class Tail {
     if (signal.aborted) return;
     this.#disconnect();
     this.error = failure;
+    // The position may be what was rejected.
+    if (failure?.status === 400) this.#lastEventId = "";
     // A rejected request would be rejected again, so the user decides when to repeat it.
     if (failure && failure.status >= 400 && failure.status < 500 && failure.status !== 429) this.isPaused = true;
     else this.#reconnectTimer = setTimeout(this.#restart, RECONNECT_MS);
@@ -113,7 +116,7 @@ export class Tail {
       throw new ApiError(code === "UNREADABLE_BATCH" ? 422 : 503, code, message);
     } else if (name === undefined && fields.has("data")) {
       this.received += 1;
-      if (this.records.unshift(JSON.parse(fields.get("data"))) > MAX_TAIL_RECORDS) this.records.pop();
+      if (this.records.unshift(parseExactly(fields.get("data"))) > MAX_TAIL_RECORDS) this.records.pop();
     }
   }
 }

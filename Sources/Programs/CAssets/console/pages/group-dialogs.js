@@ -31,10 +31,21 @@ function resetRequest({ to, topic, partitions, offset, time }) {
   };
 }
 
-function effect({ committedOffset, offset }) {
+function effect({ committedOffset, offset, startOffset, endOffset }) {
   if (committedOffset === null) return muted("First commit");
   if (offset === committedOffset) return muted("No change");
-  return offset < committedOffset ? `Rereads ${count(committedOffset - offset)}` : `Skips ${count(offset - committedOffset)}`;
+  // The commit may be outside the log.
+  const distance = offset - Math.min(Math.max(committedOffset, startOffset), endOffset);
+  return distance < 0 ? `Rereads ${count(-distance)}` : `Skips ${count(distance)}`;
+}
+
+/** Whether the commits are still those of the preview, and its offsets are still in the log. */
+function isCurrent(previewed, fresh) {
+  return previewed.length === fresh.length && previewed.every(({ topic, partition, committedOffset, offset }, index) => {
+    const now = fresh[index];
+    return now.topic === topic && now.partition === partition && now.committedOffset === committedOffset
+      && now.startOffset <= offset && offset <= now.endOffset;
+  });
 }
 
 function previewTable(items) {
@@ -58,7 +69,7 @@ function previewTable(items) {
 }
 
 /**
- * Commits exactly the offsets of the preview. A change to the form requires a new preview.
+ * Commits exactly the offsets of the preview. A change to the form or to the group requires a new preview.
  * @param {any} group
  * @returns {Content}
  */
@@ -68,8 +79,10 @@ export function resetOffsetsDialog(group) {
   const preview = keep(`reset-preview:${JSON.stringify(body)}`, () => ({ items: /** @type {any[] | null} */ (null) }));
   const { items } = preview;
   const submit = async () => {
-    if (!items) {
-      preview.items = (await request("POST", groupUrl(group.id, "/offsets/preview"), { body })).items;
+    const fresh = (await request("POST", groupUrl(group.id, "/offsets/preview"), { body })).items;
+    if (!items || !isCurrent(items, fresh)) {
+      preview.items = fresh;
+      if (items) throw new Error("The offsets have changed since the preview, so nothing was reset. Check the new preview.");
       return null;
     }
     const offsets = items.map(({ topic, partition, offset }) => ({ topic, partition, offset }));
@@ -85,7 +98,7 @@ export function resetOffsetsDialog(group) {
   return dialog(options,
     activeWarning(group),
     h("div.fields", null,
-      field("Topic", select(form, "topic", [["", "All with committed offsets"], ...group.topics.map((topic) => [topic, topic])])),
+      field("Topic", select(form, "topic", [["", "All topics of the group"], ...group.topics.map((topic) => [topic, topic])])),
       field("Partitions", input(form, "partitions", { ...partitionProps, disabled: !form.topic })),
       field("Reset to", select(form, "to", TARGETS)),
       form.to === "offset" && field("Offset", integerInput(form, "offset", { required: true })),

@@ -47,7 +47,9 @@ function details(topic, listed) {
     const whole = load(topicUrl(topic, "/records"), { params, intervalMs: 0, owner: idOf(listed) });
     if (!whole.data) return placeholder(whole);
     record = whole.data.items[0];
-    if (record?.offset !== offset) return emptyState("The record is not available", "It was deleted, or its partition has no leader.");
+    if (record?.offset !== offset || record.timestamp !== listed.timestamp) {
+      return emptyState("The record is not available", "It was deleted, or its partition has no leader.");
+    }
   }
   const id = `${topic}-${idOf(record)}`;
   const link = href(["topics", topic, "records"], { partition, offset, isolation: param("isolation"), open: idOf(record) });

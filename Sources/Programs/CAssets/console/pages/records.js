@@ -37,12 +37,17 @@ function currentFilters(topic) {
   };
 }
 
+/** The input has no milliseconds, and is ambiguous when daylight saving time ends. So an unedited time is not parsed. */
+function chosenTime({ time, timestamp }) {
+  return timestamp && time === toTimeInput(Number(timestamp)) ? timestamp : Math.max(new Date(time).getTime() || 0, 0);
+}
+
 function applyFilters(form, isLive) {
   setParams({
     partition: form.partition,
     order: form.start === "oldest" && "oldest",
     offset: form.start === "offset" && String(Number(form.offset)),
-    timestamp: form.start === "time" && Math.max(new Date(form.time).getTime() || 0, 0),
+    timestamp: form.start === "time" && chosenTime(form),
     search: form.search,
     isolation: form.isolation,
     live: isLive,
@@ -87,13 +92,17 @@ function partitionChoices(partitions) {
   return Array.from({ length: partitions }, (_, index) => [String(index), String(index)]);
 }
 
-function noRecords(page, { search, start }) {
+function noRecords(topic, page, { search, start, isolation, partition }) {
   if (page.stoppedBy === "budget") {
     return emptyState("No matches so far", "One request scans a limited amount of data. Continue to scan more.", "search");
   }
   if (search) return emptyState("No matches", "No record in the scanned range contains the text.", "search");
   const isSeek = param("cursor") || start === "offset" || start === "time";
-  return emptyState("No records", isSeek ? "There are no records from this position on." : "Produce a record, or start the live tail to wait for one.");
+  if (isSeek) return emptyState("No records", "There are no records from this position on.");
+  if (topic.records > 0 && !isolation && !partition) {
+    return emptyState("No committed records", "An open transaction hides all records after its first. To see them and aborted ones, choose the isolation Uncommitted.");
+  }
+  return emptyState("No records", "Produce a record, or start the live tail to wait for one.");
 }
 
 function pageFooter(page, trail, isLoading) {
@@ -118,7 +127,7 @@ function storedRecords(topic, filters, resource) {
   return whenLoaded(resource, (page) => [
     page.unavailablePartitions.length > 0
       && notice("warning", `No leader responded for partition ${ranges(page.unavailablePartitions)}, so its records are missing. The overview shows the cause.`),
-    page.items.length ? recordTable(topic.name, page.items) : noRecords(page, filters),
+    page.items.length ? recordTable(topic.name, page.items) : noRecords(topic, page, filters),
     pageFooter(page, trail, resource.isLoading),
   ]);
 }
@@ -155,11 +164,12 @@ export function recordBrowser(topic) {
   if (param("live")) {
     // A search must see every record, so it never skips.
     const url = withQuery(topicUrl(topic.name, "/tail"), { ...common, maxBacklog: !search && MAX_TAIL_RECORDS });
-    const tail = keep(url, () => new Tail(url));
+    const tail = keep(`${topic.id}:${url}`, () => new Tail(url));
     return frame(filterForm(topic, filters, true, () => tail.setPaused(false)), h("div", { key: "live" }, liveRecords(topic, tail)));
   }
   const order = start === "newest" ? "newest" : "oldest";
   const params = { ...common, order, offset, timestamp, limit: PAGE_SIZE, cursor: param("cursor") };
-  const resource = load(topicUrl(topic.name, "/records"), { params, intervalMs: 0 });
+  // A topic that is re-created has a new id, so it is read again.
+  const resource = load(topicUrl(topic.name, "/records"), { params, intervalMs: 0, owner: topic.id });
   return frame(filterForm(topic, filters, false, () => resource.reload()), storedRecords(topic, filters, resource));
 }

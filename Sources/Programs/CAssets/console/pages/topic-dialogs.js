@@ -3,7 +3,7 @@
 
 import { request, topicUrl } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { plural } from "../lib/format.js";
+import { count, plural } from "../lib/format.js";
 import { load } from "../lib/resource.js";
 import { href, navigate } from "../lib/router.js";
 import { change, keep } from "../lib/view.js";
@@ -97,7 +97,7 @@ export function deleteTopicDialog({ name, records }) {
     navigate(href(["topics"]), { replace: true });
     return `Deleted topic ${name}.`;
   };
-  const contents = records === null ? "all its records" : `its ${plural(records, "record")}`;
+  const contents = records ? `all its records (up to ${count(records)})` : "all its records";
   return dialog({ title: "Delete topic", confirm: "Delete topic", submit, isDestructive: true, canSubmit: form.name === name },
     h("p", null, "This permanently deletes ", h("strong.name", null, name), ` and ${contents}.`),
     field("Type the topic's name to confirm", input(form, "name")));

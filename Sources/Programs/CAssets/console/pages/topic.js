@@ -95,7 +95,7 @@ export function topicPage(topicName) {
     header,
     staleNotice(resource),
     stats([
-      { label: "Records", value: count(topic.records) },
+      { label: "Records", value: count(topic.records), note: topic.cleanupPolicy?.includes("compact") && "before compaction" },
       { label: "Size", value: bytes(topic.sizeBytes) },
       { label: "Partitions", value: count(topic.partitions) },
       { label: "Replication factor", value: count(topic.replicationFactor) },

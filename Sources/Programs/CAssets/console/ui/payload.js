@@ -31,7 +31,7 @@ export function preview({ text, base64 }) {
     return h("span.mono", null, h("span.escape", null, "hex"), " ", toHex(start));
   }
   if (!text) return h("i.muted", null, text === null ? "null" : "(empty)");
-  return h("bdi.mono", { dir: "ltr" }, text.slice(0, PREVIEW_CHARACTERS));
+  return h("bdi.mono", { dir: "ltr" }, text.slice(0, PREVIEW_CHARACTERS).replace(/\s*[\r\n]\s*/g, " "));
 }
 
 function colouredJson(text) {

@@ -90,6 +90,7 @@ export function shell(sections, current, cluster, page) {
       brand(),
       healthIndicator(cluster),
       h("nav", { "aria-label": "Main" }, sections.map((section) => navigationLink(section, current))),
+      h("div.account", null, h("span.label.muted", null, `Times in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`)),
       account(),
       h("div.account", null,
         h("span.label.grow.muted", null, `Broker ${session.info.nodeId} · ${session.info.version}`),
