@@ -82,6 +82,32 @@ struct ClusterDiagnosisTests {
         #expect(lagging.problems[0].remedy.contains("broker 3 "))
     }
 
+    @Test func `a dead broker is drained only when its replicas have somewhere to go`() {
+        let remedies = { (brokers: [Int32]) in
+            diagnose {
+                ($0.brokers, $0.fenced, $0.quorum) = (brokers, [3], quorum(voter: replica(3, heardAt: 0)))
+            }
+            .problems.map(\.remedy)
+        }
+        #expect(
+            remedies([1, 2, 3]).map {
+                $0.contains("gone, add a broker, then run 'needletail cluster drain 3'")
+            } == [true, true])
+        #expect(
+            remedies([1, 2, 3, 4]).map { $0.contains("gone, run 'needletail cluster drain 3'") } == [
+                true, true,
+            ])
+    }
+
+    @Test func `examples name internal topics last`() {
+        let topic = ClusterView.Topic(partitions: [.init(leader: 1, replicas: [1, 2, 3], isr: [1, 2])])
+        let diagnosis = diagnose { $0.topics = ["__consumer_offsets": topic, "t": topic] }
+        #expect(
+            diagnosis.problems.map(\.message) == [
+                "2 partitions are under-replicated: t-0, __consumer_offsets-0."
+            ])
+    }
+
     @Test func `a small internal topic is a problem only when there are brokers to grow onto`() {
         #expect(codes { $0.internalFactors["t"] = 3 } == [])
         #expect(codes { $0.internalFactors["t"] = 4 } == ["note internal_topic_replication"])

@@ -58,7 +58,10 @@ package struct ClusterDiagnosis {
 
     package init(_ facts: Facts) {
         self.facts = facts
-        let partitions: [NamedPartition] = facts.topics.sorted { $0.key < $1.key }.flatMap { name, topic in
+        let partitions: [NamedPartition] = facts.topics.sorted {
+            // The examples in a message name users' topics first.
+            ($0.key.hasPrefix("__") ? 1 : 0, $0.key) < ($1.key.hasPrefix("__") ? 1 : 0, $1.key)
+        }.flatMap { name, topic in
             topic.partitions.enumerated().map { (name, $0.offset, $0.element) }
         }
         checkQuorum()
@@ -87,6 +90,17 @@ package struct ClusterDiagnosis {
         "'needletail format FILE --cluster-id=\(Escape.shellWord(facts.clusterID)) --no-initial-voters'"
     }
 
+    /// How to remove a node for good. A drain needs a broker that does not have the partition yet.
+    private func removal(of id: Int32) -> String {
+        let unregister = "'needletail cluster unregister \(id)'."
+        guard facts.brokers.contains(id) else { return "If it is permanently gone, run \(unregister)" }
+        let needsBroker = facts.topics.values.contains {
+            $0.partitions.contains { $0.replicas.contains(id) && $0.replicas.count >= facts.brokers.count }
+        }
+        return
+            "If it is permanently gone, \(needsBroker ? "add a broker, then " : "")run 'needletail cluster drain \(id)' and \(unregister)"
+    }
+
     private mutating func checkQuorum() {
         guard let quorum = facts.quorum else {
             return add(
@@ -113,7 +127,7 @@ package struct ClusterDiagnosis {
                 add(
                     "dead_voter", "Voter \(id) does not respond to the quorum leader.",
                     "Start \(role) \(id); on a new disk, run \(formatCommand) first. "
-                        + "If it is permanently gone, run 'needletail cluster unregister \(id)'.")
+                        + removal(of: id))
             } else if voter.logEndOffset < quorum.highWatermark,
                 now - voter.lastCaughtUpTimestamp > Self.silentMaxMs
             {
@@ -142,8 +156,7 @@ package struct ClusterDiagnosis {
         for id in facts.fenced.sorted() {
             add(
                 "fenced_broker", "Broker \(id) is fenced.",
-                "Start it, or check its log if it is running. If it is permanently gone, run "
-                    + "'needletail cluster drain \(id)' and 'needletail cluster unregister \(id)'.")
+                "Start it, or check its log if it is running. " + removal(of: id))
         }
         for (id, reason) in facts.unreachable.sorted(by: { $0.key < $1.key }) {
             add(
