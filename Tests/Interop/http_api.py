@@ -63,13 +63,13 @@ class API:
         return items
 
     @contextmanager
-    def tail(self, topic: str, **query: Any) -> Iterator[Iterator[dict[str, Any]]]:
-        """The events after `open`, with their data parsed."""
+    def tail(self, topic: str, ignoring: str = "unavailable", **query: Any) -> Iterator[Iterator[dict[str, Any]]]:
+        """The events after `open`, with their data parsed. By default without those that depend on timing."""
         with self._open("GET", f"topics/{topic}/tail", None, query) as response:
             assert response.status == 200, response.read()
             events = _events(response)
             assert next(events)["event"] == "open"
-            yield events
+            yield (event for event in events if event.get("event") != ignoring)
 
 
 def _events(response: HTTPResponse) -> Iterator[dict[str, Any]]:

@@ -283,6 +283,7 @@ def test_records_are_found_by_offset_time_and_text(console, cluster, topic):
     expect_offsets(range(119, 69, -1))
     console.click("Next page")
     expect_offsets(range(69, 19, -1))
+    expect(console.button("Record at partition 0, offset 69")).to_be_in_viewport()
     console.click("Previous page")
     expect_offsets(range(119, 69, -1))
     console.fill({"Partition": 0, "Start from": "Offset", "Offset": 115})
@@ -655,6 +656,28 @@ def test_a_killed_broker_is_reported_until_it_returns(console, new_console, clus
     own.expect_text("The cluster is healthy")
 
 
+def test_the_pages_say_how_much_of_the_cluster_is_unavailable(new_console, new_cluster):
+    cluster = new_cluster().start()
+    cluster.create("single", [[3]], {"min.insync.replicas": "1"})
+    cluster.create("pair", [[2, 3]], {"min.insync.replicas": "2"})
+    overview, tail, partitions = (new_console(cluster.servers[0]) for _ in range(3))
+    tail.open("topics/single/records?live=true")
+    expect(tail.page.get_by_role("group", name="Tail status")).to_contain_text("Live")
+    cluster.servers[2].kill()
+    overview.open()
+    partitions.open("topics/pair/partitions")
+    expect(overview.region("Health").get_by_role("heading")).to_have_text("1 partition is unavailable")
+    overview.expect_text("Excludes past and present traffic of broker 3")
+    partitions.expect_rows("Partitions", ["Leader", "ISR"], [("Broker 2", "2 Under min ISR")])
+    partitions.expect_text("1 under min ISR")
+    tail.expect_text("No leader responded for partition 0")
+
+    cluster.servers[1].kill()
+    overview.expect_text("The cluster is unavailable")
+    partitions.expect_text("are the last known state")
+    partitions.expect_rows("Partitions", ["Leader"], [("Broker 2 Unreachable",)])
+
+
 def test_a_broker_is_cordoned_and_drained_as_planned(new_console, new_cluster):
     # The shared cluster has topics with a replica on every broker, which cannot move.
     cluster = new_cluster().start()
@@ -663,6 +686,8 @@ def test_a_broker_is_cordoned_and_drained_as_planned(new_console, new_cluster):
     console = new_console(cluster.servers[0])
     console.open("brokers/2")
     console.click("Cordon")
+    expect(console.dialog).to_contain_text("more than 2 replicas cannot be created")
+    console.confirm("Cordon broker")
     console.click("Uncordon")
     expect(console.button("Cordon")).to_be_visible()
     console.click("Drain")

@@ -71,6 +71,16 @@ def test_cursors_keep_the_place_of_a_partition_without_a_leader(cluster, topic):
         assert next(events)["data"]["value"] == "missed"
 
 
+def test_a_tail_reports_a_partition_while_it_cannot_be_read(cluster, topic):
+    cluster.create(topic, [[1], [3]], {"min.insync.replicas": "1"})
+    cluster.write(topic, {0: VALUES, 1: VALUES})
+    with API(cluster.servers[0].http_port).tail(topic, ignoring="") as events:
+        cluster.servers[2].kill()
+        assert any(event["data"] == {"partitions": [1]} for event in events)
+        cluster.servers[2].start()
+        assert any(event["data"] == {"partitions": []} for event in events)
+
+
 def test_a_produce_that_fails_in_different_ways_reports_each(cluster, topic):
     cluster.create(topic, [[1], [3]], {"min.insync.replicas": "1", "max.message.bytes": "200"})
     api = API(cluster.servers[0].http_port)

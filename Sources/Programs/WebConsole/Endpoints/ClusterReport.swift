@@ -61,8 +61,7 @@ struct ClusterReport {
 
     private var facts: ClusterDiagnosis.Facts {
         let config = call.host.broker.config
-        let configs = EffectiveConfigs(
-            image: image, broker: config.nodeID, staticProperties: config.properties)
+        let configs = call.effectiveConfigs
         var facts = ClusterDiagnosis.Facts()
         (facts.clusterID, facts.quorum, facts.topics) = (described.clusterId, quorum, summary.notableTopics)
         for broker in image.brokersByID {
@@ -82,10 +81,7 @@ struct ClusterReport {
             facts.supportedMetadataVersion = max(facts.supportedMetadataVersion, supported)
         }
         facts.metadataVersion = image.metadataVersion.rawValue
-        let minimum = { (topic: String) in
-            Int(ConfigDefinition.trimmed(configs.topic(topic, "min.insync.replicas").value ?? ""))
-        }
-        for topic in facts.topics.keys { facts.minInSync[topic] = minimum(topic) }
+        for topic in facts.topics.keys { facts.minInSync[topic] = call.minInSyncReplicas(of: topic) }
         facts.internalFactors = [
             TopicName.consumerOffsets: configs.number("offsets.topic.replication.factor"),
             TopicName.transactionState: configs.number("transaction.state.log.replication.factor"),

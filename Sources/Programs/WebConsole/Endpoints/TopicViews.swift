@@ -59,8 +59,16 @@ struct TopicViews {
                 call.unlessRestricted([
                     "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes),
                     "isr": .of(partition.isrNodes), "offlineReplicas": .of(partition.offlineReplicas),
+                    "underMinIsr": .bool(isUnderMinISR(partition, of: topic)),
                 ]))
         }
+    }
+
+    private func isUnderMinISR(
+        _ partition: MetadataResponse.MetadataResponsePartition, of topic: PartitionQueries.Topic
+    ) -> Bool {
+        partition.isrNodes.count < partition.replicaNodes.count
+            && partition.isrNodes.count < call.minInSyncReplicas(of: topic.name ?? "")
     }
 
     private func details(of places: [TopicPartition]) throws -> (
@@ -95,6 +103,7 @@ struct TopicViews {
                 call.unlessRestricted([
                     "id": .string(topic.topicId.description),
                     "replicationFactor": .of(topic.partitions.map(\.replicaNodes.count).min() ?? 0),
+                    "underMinIsrPartitions": .of(topic.partitions.count { isUnderMinISR($0, of: topic) }),
                 ]))
         }
     }

@@ -1,6 +1,7 @@
 import ClientRuntime
 import Loops
 import Messages
+import Metadata
 import Platform
 import Vocabulary
 
@@ -12,9 +13,9 @@ struct TrafficEndpoints {
         let seconds = call.integer("seconds") ?? 60
         var request = PartitionQueries.statisticsRequest
         request.trafficSeconds = Int32(seconds) + 4
+        // A fenced broker counts as missing: its share of the past is unknown.
         let brokers =
-            call.integer("broker") == nil
-            ? PartitionQueries(call).runningBrokers : [try BrokerEndpoints(call).id]
+            call.integer("broker") == nil ? call.image.brokersByID.map(\.id) : [try BrokerEndpoints(call).id]
         let nowMs = SystemClock.timestamp().milliseconds
         let (statistics, missing) = try collect(request, from: brokers)
         var samples: [Int64: TrafficHistory.Sample] = [:]
@@ -78,7 +79,8 @@ struct TrafficEndpoints {
         [DescribeClusterResponse.Statistics], missing: JSON
     ) {
         try PartitionQueries(call).requireDescribeCluster()
-        let statistics = try call.kafka.callEach(request, on: brokers).mapValues(\.statistics).filter {
+        let running = PartitionQueries(call).runningBrokers.filter(brokers.contains)
+        let statistics = try call.kafka.callEach(request, on: running).mapValues(\.statistics).filter {
             $0.value.timeMs > 0
         }
         return (Array(statistics.values), .of(brokers.filter { statistics[$0] == nil }.map(\.value)))

@@ -19,6 +19,9 @@ struct RecordTail {
     /// Where such a partition starts: at its first record since the tail was opened, or at its earliest.
     private var fallback: Int64
     private var events: [UInt8] = []
+    /// The partitions that no fetch has reached since the last check, and those that were last reported.
+    private var unreached: Set<Int32> = []
+    private var unavailable: Set<Int32> = []
 
     init(_ call: APICall) throws {
         (self.call, format, source) = (call, RecordJSON(call), try RecordSource(call))
@@ -49,11 +52,15 @@ struct RecordTail {
                         nextCheck = SystemClock.instant().adding(milliseconds: Self.checkMs)
                         // Keeps proxies from closing the connection.
                         events += ":\n\n".utf8
+                        reportUnavailablePartitions()
                         try refresh()
                     }
                     if let backlog = call.integer("maxBacklog") { try skip(keeping: backlog) }
                     try fetch(into: stream)
                 } catch let error where [429, 504].contains(WebConsole.response(to: error).status) {
+                    if WebConsole.response(to: error).status == 429 {
+                        unreached.formIntersection(unavailable)
+                    }
                     usleep(250_000)
                 }
             }
@@ -62,6 +69,11 @@ struct RecordTail {
                 events + "event: error\ndata: ".utf8 + WebConsole.response(to: error).body + "\n".utf8)
         }
         stream.end()
+    }
+
+    private mutating func reportUnavailablePartitions() {
+        if unreached != unavailable { append("unavailable", ["partitions": .of(unreached.sorted())]) }
+        (unavailable, unreached) = (unreached, Set(source.partitions))
     }
 
     private mutating func refresh() throws {
@@ -108,6 +120,8 @@ struct RecordTail {
     private mutating func fetch(into stream: HTTPBodyStream) throws {
         if positions.isEmpty { return _ = usleep(250_000) }
         let fetched = try source.fetch(positions, waitMs: 500, bytesMax: Self.pieceBytesMax)
+        unreached.subtract(fetched.chunks.keys)
+        if fetched.isThrottled { unreached.formIntersection(unavailable) }
         for (partition, chunk) in fetched.chunks.sorted(by: { $0.key < $1.key }) {
             var isOpen = true
             let format = format

@@ -17,6 +17,15 @@ struct APICall {
 
     var image: ClusterImage { host.broker.topology.current().image }
 
+    var effectiveConfigs: EffectiveConfigs {
+        let config = host.broker.config
+        return EffectiveConfigs(image: image, broker: config.nodeID, staticProperties: config.properties)
+    }
+
+    func minInSyncReplicas(of topic: String) -> Int {
+        Int(ConfigDefinition.trimmed(effectiveConfigs.topic(topic, "min.insync.replicas").value ?? "")) ?? 1
+    }
+
     func text(_ name: String) -> String? { parameters[name]?.string }
     func integer(_ name: String) -> Int64? { parameters[name]?.integer }
 

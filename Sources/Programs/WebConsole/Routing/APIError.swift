@@ -23,10 +23,12 @@ struct APIError: Error {
             case 403 where error != .topicDeletionDisabled:
                 "Permission denied. The broker's audit log names the ACL that is missing."
             case 404: "It does not exist."
+            case 409 where error == .topicAlreadyExists: "It already exists."
             case 503: "A leader or coordinator is unavailable. Retry, and check the cluster's health."
             default: error == .nonEmptyGroup ? "It has active members. Stop them first." : error.name
             }
-        let reason = message.flatMap { $0.isEmpty || status == 403 ? nil : $0 } ?? advice
+        let isGeneric = status == 403 || error == .topicAlreadyExists
+        let reason = message.flatMap { $0.isEmpty || isGeneric ? nil : $0 } ?? advice
         self.init(
             status, error.name,
             "\(subject.prefix(1).uppercased())\(subject.dropFirst().prefix(300)): \(reason)")

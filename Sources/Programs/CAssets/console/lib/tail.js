@@ -15,6 +15,8 @@ export class Tail {
   records = [];
   received = 0;
   skipped = 0;
+  /** @type {number[]} */
+  unavailablePartitions = [];
   isOpen = false;
   isPaused = false;
   /** @type {ApiError | null} */
@@ -108,6 +110,9 @@ export class Tail {
     if (name === "open") {
       this.isOpen = true;
       this.error = null;
+      this.unavailablePartitions = [];
+    } else if (name === "unavailable") {
+      this.unavailablePartitions = JSON.parse(fields.get("data")).partitions;
     } else if (name === "skipped") {
       this.skipped += JSON.parse(fields.get("data")).records;
     } else if (name === "error") {

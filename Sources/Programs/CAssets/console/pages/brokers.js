@@ -115,10 +115,21 @@ function drainDialog(id) {
     plan.data ? drainPlan(plan.data) : plan.error ? notice("danger", plan.error.message) : placeholder(plan));
 }
 
-async function setCordoned(id, isCordoned) {
+function cordonDialog(id, brokers) {
+  const others = brokers.filter((broker) => String(broker.id) !== id && !broker.cordoned).length;
+  const submit = async () => {
+    await request("PUT", `brokers/${id}/cordon`);
+    return `Cordoned broker ${id}.`;
+  };
+  return dialog({ title: `Cordon broker ${id}`, confirm: "Cordon broker", submit },
+    h("p", null, "The broker keeps its replicas, but receives no new ones until it is uncordoned."),
+    notice("warning", `New topics and partitions with more than ${plural(others, "replica")} cannot be created meanwhile.`));
+}
+
+async function uncordon(id) {
   try {
-    await request(isCordoned ? "PUT" : "DELETE", `brokers/${id}/cordon`);
-    toast(isCordoned ? `Cordoned broker ${id}. It receives no new replicas.` : `Uncordoned broker ${id}.`);
+    await request("DELETE", `brokers/${id}/cordon`);
+    toast(`Uncordoned broker ${id}.`);
     reloadAll();
   } catch (error) {
     toast(error.message, "danger");
@@ -137,7 +148,7 @@ export function brokerPage(id, cluster) {
     parent: ["Brokers", "#/brokers"],
     badges: broker && brokerBadges(broker),
     actions: broker && [
-      action(broker.cordoned ? "Uncordon" : "Cordon", () => setCordoned(id, !broker.cordoned), { icon: "cordon" }),
+      broker.cordoned ? action("Uncordon", () => uncordon(id), { icon: "cordon" }) : opener("cordon", "Cordon", { icon: "cordon" }),
       opener("drain", "Drain", { icon: "exit", kind: "risky" }),
     ],
   });
@@ -158,6 +169,7 @@ export function brokerPage(id, cluster) {
       { id: "status", label: "Status", isMetrics: true, view: () => [trafficCharts(broker.id), disksCard(broker)] },
       { id: "configuration", label: "Configuration", view: () => configList(`brokers/${id}/configs`) },
     ]),
+    isOpen("cordon") && cordonDialog(id, cluster.data.brokers),
     isOpen("drain") && drainDialog(id),
   ];
 }

@@ -103,6 +103,8 @@ export function resetOffsetsDialog(group) {
       field("Reset to", select(form, "to", TARGETS)),
       form.to === "offset" && field("Offset", integerInput(form, "offset", { required: true })),
       form.to === "timestamp" && field("Local time", timeInput(form, "time"))),
+    items?.some(({ offset }) => body.offset !== undefined && offset !== body.offset)
+      && notice("info", "Where the offset is outside a partition's log, the nearest valid one is used."),
     items ? previewTable(items) : h("p.hint", null, "Nothing changes until you confirm the preview."));
 }
 

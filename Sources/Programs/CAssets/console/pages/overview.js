@@ -5,7 +5,7 @@ import { h } from "../lib/dom.js";
 import { bytes, clock, count, duration, plural, words } from "../lib/format.js";
 import { session } from "../lib/session.js";
 import { icon } from "../ui/icons.js";
-import { STATUS_TONES } from "../ui/shell.js";
+import { STATUS_TONES, isPartlyUnavailable } from "../ui/shell.js";
 import { emptyState, placeholder } from "../ui/states.js";
 import { table } from "../ui/table.js";
 import { trafficCharts } from "../ui/traffic.js";
@@ -30,7 +30,10 @@ function health({ data, error, updatedAt }) {
   }
   const detail = data.status === "healthy" ? "All brokers are up, and all replicas are in sync." : plural(data.problems.length, "problem");
   const findings = [...data.problems, ...data.notes.map((note) => ({ ...note, isNote: true }))];
-  return banner(STATUS_TONES[data.status], `The cluster is ${data.status}`, detail, findings);
+  const title = isPartlyUnavailable(data)
+    ? `${plural(data.leaderlessPartitions, "partition")} ${data.leaderlessPartitions === 1 ? "is" : "are"} unavailable`
+    : `The cluster is ${data.status}`;
+  return banner(STATUS_TONES[data.status], title, detail, findings);
 }
 
 function totals(cluster) {

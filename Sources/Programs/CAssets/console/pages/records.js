@@ -107,7 +107,10 @@ function noRecords(topic, page, { search, start, isolation, partition }) {
 
 function pageFooter(page, trail, isLoading) {
   const cursor = param("cursor");
-  const turn = (target) => setParams({ cursor: target, open: null }, { replace: false });
+  const turn = (target) => {
+    setParams({ cursor: target, open: null }, { replace: false });
+    scrollTo(0, 0);
+  };
   const next = () => {
     trail.set(page.next, cursor);
     turn(page.next);
@@ -121,12 +124,16 @@ function pageFooter(page, trail, isLoading) {
       button(page.stoppedBy === "budget" ? "Continue" : "Next page", next, { kind: "small", disabled: page.next === null || isLoading })));
 }
 
+function unavailableNotice(partitions) {
+  const subject = `${partitions.length === 1 ? "partition" : "partitions"} ${ranges(partitions)}`;
+  return partitions.length > 0 && notice("warning", `No leader responded for ${subject}, so records are missing. The overview shows the cause.`);
+}
+
 function storedRecords(topic, filters, resource) {
   // The API's cursors only lead forwards, so this remembers the cursor before each.
   const trail = keep(`record-trail:${topic.name}:${JSON.stringify(filters)}`, () => new Map());
   return whenLoaded(resource, (page) => [
-    page.unavailablePartitions.length > 0
-      && notice("warning", `No leader responded for partition ${ranges(page.unavailablePartitions)}, so its records are missing. The overview shows the cause.`),
+    unavailableNotice(page.unavailablePartitions),
     page.items.length ? recordTable(topic.name, page.items) : noRecords(topic, page, filters),
     pageFooter(page, trail, resource.isLoading),
   ]);
@@ -145,6 +152,7 @@ function liveRecords(topic, tail) {
       tail.skipped > 0 && badge(`${count(tail.skipped)} skipped to keep up`, "warning"),
       h("span.grow"),
       button(tail.isPaused ? "Resume" : "Pause", toggle, { icon: tail.isPaused ? "play" : "pause", kind: "small" })),
+    tail.isOpen && unavailableNotice(tail.unavailablePartitions),
     tail.error && tail.records.length > 0 && notice("warning", tail.error.message),
     // An opened record would otherwise scroll away.
     tail.records.length ? recordTable(topic.name, tail.records, () => tail.setPaused(true)) : waiting,

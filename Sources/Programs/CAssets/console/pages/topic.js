@@ -26,7 +26,13 @@ function replicaChips({ replicas, isr, offlineReplicas }) {
   }));
 }
 
-function partitionList(topic) {
+function leaderLink(leader, cluster) {
+  if (leader === null) return badge("None", "danger");
+  const isUnreachable = cluster.data?.brokers.some(({ id, state }) => id === leader && state === "unreachable");
+  return [h("a", { href: href(["brokers", leader]) }, `Broker ${leader}`), isUnreachable && [" ", badge("Unreachable", "danger")]];
+}
+
+function partitionList(topic, cluster) {
   const link = ({ partition }) =>
     isRestricted() ? partition : h("a", { href: href(["topics", topic, "records"], { partition }), title: "Show the records" }, partition);
   return pagedList({
@@ -34,9 +40,9 @@ function partitionList(topic) {
     url: topicUrl(topic, "/partitions"),
     columns: [
       ["Partition", link],
-      ["Leader", ({ leader }) => (leader === null ? badge("None", "danger") : h("a", { href: href(["brokers", leader]) }, `Broker ${leader}`)), "nowrap"],
+      ["Leader", ({ leader }) => leaderLink(leader, cluster), "nowrap"],
       ["Replicas", replicaChips],
-      ["ISR", ({ isr }) => name(isr?.join(", ") ?? null)],
+      ["ISR", ({ isr, underMinIsr }) => [name(isr?.join(", ") ?? null), underMinIsr && [" ", badge("Under min ISR", "danger")]]],
       ["Leader epoch", (row) => count(row.leaderEpoch), "number"],
       ["Start offset", (row) => count(row.startOffset), "number"],
       ["End offset", (row) => count(row.endOffset), "number"],
@@ -75,9 +81,10 @@ function editButton(config) {
 
 /**
  * @param {string} topicName
+ * @param {import("../lib/resource.js").Resource} cluster
  * @returns {import("../lib/dom.js").Content}
  */
-export function topicPage(topicName) {
+export function topicPage(topicName, cluster) {
   const resource = load(topicUrl(topicName));
   const topic = resource.data;
   const header = pageHeader({
@@ -103,7 +110,7 @@ export function topicPage(topicName) {
     ]),
     tabs([
       { id: "records", label: "Records", view: () => recordBrowser(topic) },
-      { id: "partitions", label: "Partitions", isMetrics: true, view: () => partitionList(topicName) },
+      { id: "partitions", label: "Partitions", isMetrics: true, view: () => partitionList(topicName, cluster) },
       { id: "groups", label: "Consumer groups", isMetrics: true, view: () => groupList(topicName) },
       { id: "clients", label: "Clients", view: () => clientList(topicName) },
       { id: "configuration", label: "Configuration", view: () => configList(topicUrl(topicName, "/configs"), editButton) },

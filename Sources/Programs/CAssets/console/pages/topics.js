@@ -17,8 +17,9 @@ const SIZE_ORDER_INTERVAL_MS = 30_000;
  * @param {any} topic
  * @returns {Content}
  */
-export function topicHealth({ leaderlessPartitions, underReplicatedPartitions }) {
+export function topicHealth({ leaderlessPartitions, underMinIsrPartitions, underReplicatedPartitions }) {
   if (leaderlessPartitions) return badge(`${count(leaderlessPartitions)} leaderless`, "danger");
+  if (underMinIsrPartitions) return badge(`${count(underMinIsrPartitions)} under min ISR`, "danger");
   if (underReplicatedPartitions) return badge(`${count(underReplicatedPartitions)} under-replicated`, "warning");
   return badge("In sync", "good");
 }

@@ -20,6 +20,14 @@ export const STATUS_TONES = { healthy: "good", degraded: "warning", unavailable:
 
 const restrictedNotice = { isDismissed: false };
 
+/**
+ * @param {any} cluster
+ * @returns {boolean} Whether some partitions have no leader while others work.
+ */
+export function isPartlyUnavailable({ quorum, leaderlessPartitions, partitions }) {
+  return quorum !== null && leaderlessPartitions > 0 && leaderlessPartitions < partitions;
+}
+
 /** @returns {VNode} */
 export function brand() {
   return h("a.brand", { href: "#/" }, h("img", { src: "assets/logo.svg", alt: "", width: 28, height: 28 }), h("span.label", null, "Needletail"));
@@ -36,7 +44,7 @@ function healthIndicator({ data, error }) {
   let [tone, label] = ["neutral", "Checking…"];
   if (error?.status === 403) label = "Health hidden";
   else if (error) [tone, label] = ["danger", error.status ? "Health unknown" : "No connection"];
-  else if (data) [tone, label] = [STATUS_TONES[data.status], words(data.status)];
+  else if (data) [tone, label] = [STATUS_TONES[data.status], isPartlyUnavailable(data) ? "Partly unavailable" : words(data.status)];
   return h("a.health", { href: "#/", class: tone, title: `Cluster health: ${label}` },
     icon(tone === "neutral" ? "info" : tone),
     h("span.label", { role: "status" }, label));
@@ -76,6 +84,11 @@ function restriction() {
   ], button("Dismiss", dismiss, { icon: "close", iconOnly: true, kind: "quiet small" }));
 }
 
+function lostQuorum({ data, error }) {
+  return !error && data?.quorum === null
+    && notice("warning", "The metadata quorum has no leader. Partition leaders, ISRs and their counts are the last known state, and may be wrong.");
+}
+
 /**
  * @param {Section[]} sections
  * @param {Section | undefined} current
@@ -95,6 +108,6 @@ export function shell(sections, current, cluster, page) {
       h("div.account", null,
         h("span.label.grow.muted", null, `Broker ${session.info.nodeId} · ${session.info.version}`),
         themeButton())),
-    h("main.stack", { tabindex: -1 }, restriction(), page),
+    h("main.stack", { tabindex: -1 }, restriction(), lostQuorum(cluster), page),
     toastRegion());
 }

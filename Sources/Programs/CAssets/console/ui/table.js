@@ -70,7 +70,11 @@ function searchBox(label) {
 }
 
 function pager({ items, total, position, previous, next }) {
-  const turn = (label, cursor, iconName) => button(label, () => setParams({ cursor }, { replace: false }), {
+  const show = (cursor) => {
+    setParams({ cursor }, { replace: false });
+    scrollTo(0, 0);
+  };
+  const turn = (label, cursor, iconName) => button(label, () => show(cursor), {
     icon: iconName, iconOnly: true, disabled: cursor === null,
   });
   return h("footer.card-footer", null,

@@ -44,7 +44,7 @@ export function trafficCharts(broker) {
     h("div.row", null,
       h("h2", null, "Traffic"),
       resource.data && resource.error && badge("Stale", "warning"),
-      missing.length > 0 && badge(`No data from broker ${missing.join(", ")}`, "warning"),
+      missing.length > 0 && badge(`Excludes past and present traffic of broker ${missing.join(", ")}`, "warning"),
       h("span.grow"),
       segmented("Time span", [["60", "1 min"], ["300", "5 min"]], span, (value) => setParams({ span: value }))),
     h("div.charts", { class: resource.data && resource.error && "stale" },
