@@ -90,7 +90,7 @@ package struct ClusterDiagnosis {
         "'needletail format FILE --cluster-id=\(Escape.shellWord(facts.clusterID)) --no-initial-voters'"
     }
 
-    /// How to remove a node for good. A drain needs a broker that does not have the partition yet.
+    /// How to remove a node permanently. A drain needs a broker that does not have the partition yet.
     private func removal(of id: Int32) -> String {
         let unregister = "'needletail cluster unregister \(id)'."
         guard facts.brokers.contains(id) else { return "If it is permanently gone, run \(unregister)" }
