@@ -52,7 +52,7 @@ struct Module {
 let handling = ["Vocabulary", "Metadata", "Wire", "Messages", "Partitions", "Loops", "Requests"]
 let coordinating = ["Coordinators", "Records", "CommitLog", "Replication", "CoordinatorRuntime"]
 /// These do not depend on each other, so they compile in parallel.
-let apis = ["DataAPIs", "GroupAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs"]
+let apis = ["DataAPIs", "GroupAPIs", "ShareAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs"]
 
 let modules: [Module] = [
     Module(layer: .base, name: "Vocabulary"),
@@ -87,6 +87,7 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Authentication", optimization: .size, uses: ["Vocabulary", "Cryptography", "CJansson", "CRegex"]),
     Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "CRegex"], packages: ["HeapModule"]),
     Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "Shares", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections", "HeapModule"]),
     Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
     Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
@@ -108,13 +109,14 @@ let modules: [Module] = [
     Module(layer: .broker, name: "CoordinatorRuntime", optimization: .size, uses: handling + ["Coordinators", "Records", "CommitLog", "Replication"]),
     Module(layer: .broker, name: "DataAPIs", uses: handling + ["Coordinators", "Records", "Ports", "CommitLog", "Client", "Replication"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "GroupAPIs", optimization: .size, uses: handling + coordinating + ["Groups"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "GroupAPIs", optimization: .size, uses: handling + coordinating + ["Groups", "Shares"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "ShareAPIs", optimization: .size, uses: handling + coordinating + ["Ports", "Client", "Shares"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "TransactionAPIs", optimization: .size, uses: handling + coordinating + ["Transactions"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "ClusterAPIs", optimization: .size, uses: handling + ["Ports"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "AdminAPIs", optimization: .off, uses: handling + ["Consensus", "Quorum", "Upkeep"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "SecurityAPIs", optimization: .off, uses: handling + ["Cryptography", "Authentication", "Upkeep"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "Broker", optimization: .size,
-         uses: handling + apis + ["Consensus", "Coordination", "Groups", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime"]),
+         uses: handling + apis + ["Consensus", "Coordination", "Groups", "Shares", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime"]),
 
     Module(layer: .host, name: "Platform", optimization: .size, uses: ["Vocabulary", "CLinux"], packages: ["Logging"]),
     Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
@@ -166,6 +168,7 @@ let tests: [(name: String, uses: [String])] = [
     ("MetadataTests", ["Metadata", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
+    ("SharesTests", ["Shares", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("WireTests", ["Wire", "Messages", "UnusedMessages", "Vocabulary"]),
     ("GoldenTests", ["Messages", "UnusedMessages", "Wire", "Records", "Vocabulary", "CChecksums"]),
     ("SchemaGeneratorTests", ["SchemaGenerator"]),
@@ -173,7 +176,7 @@ let tests: [(name: String, uses: [String])] = [
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
     ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
-    ("BrokerTests", apis + ["UnusedMessages", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
+    ("BrokerTests", apis + ["UnusedMessages", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Shares", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
     ("TLSTests", ["TLS", "Vocabulary"]),

@@ -61,6 +61,7 @@ struct ReferenceTableTests {
         metrics.publish(counters, of: LoopID(0))
         metrics.publish(
             groupLags: [GroupLag(group: "g", topic: "t", partition: 0, committed: 0)], of: LoopID(0))
+        metrics.shares.publish([QueueGauges(group: "g", topic: "t")], ofLoop: 0)
         var process = ProcessNumbers()
         var quorum = QuorumGauges()
         quorum.voters = [.init(id: BrokerID(1), lagRecords: 0, lagNanoseconds: 0, sinceContactNanoseconds: 0)]

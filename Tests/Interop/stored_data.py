@@ -13,7 +13,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kazoo.security import make_acl
 
@@ -22,6 +22,7 @@ from broker import eventually
 from cluster import Cluster, logged, write_snapshot
 from coordination import client
 from secured import AUTHORIZER
+from share_workers import drain, now_ms, poll, produce, settle, share_consumer
 from split_cluster import set_roles
 
 ARCHIVES = Path(__file__).with_name("StoredData")
@@ -161,6 +162,20 @@ def write_transactions(cluster: Cluster) -> None:
                 producer.abort_transaction(30)
 
 
+def write_queue(cluster: Cluster) -> dict[str, int]:
+    """Leaves a task in each state. Returns the next delivery count of the unfinished ones."""
+    cluster.create("tasks", [[server.number for server in cluster.servers]])
+    cluster.tool("config", "set", "--group", "workers", "share.auto.offset.reset=earliest")
+    tasks = [b"scheduled", b"accepted", b"rejected", b"released", b"unread"]
+    produce(cluster.client_config(), "tasks", tasks, {b"scheduled": now_ms() + 60_000})
+    consumer = share_consumer(cluster.client_config(), "workers", "tasks", batch=1)
+    drain(consumer, 1)
+    drain(consumer, 1, AcknowledgeType.REJECT)
+    settle(consumer, poll(consumer), AcknowledgeType.RELEASE)
+    consumer.close()
+    return {"scheduled": 1, "released": 2, "unread": 1}
+
+
 def register_controller(cluster: Cluster, number: int) -> None:
     """Leaves the registration of a stopped controller-only node. Its own directory is not archived."""
     server = cluster.add()
@@ -219,14 +234,16 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         tables = {"compacted": table_of(cluster, "compacted"), "emptied": write_emptied(cluster, configs["emptied"])}
         cluster.commit("readers", "records", 7)
         write_transactions(cluster)
+    tasks = write_queue(cluster) if level >= 6 else {}
     cluster.wait_in_sync()
     return {
         "brokers": len(cluster.servers),
         "metadata.version": level,
         "controllers": controllers,
-        "configs": configs,
+        "configs": configs | ({"tasks": {}} if tasks else {}),
         "records": {topic: records_of(cluster, topic) for topic in configs if topic not in tables},
         "tables": tables,
+        "tasks": tasks,
         "offsets": {} if basic else {"readers": 7, "in-transaction": 2},
         "znodes": znodes_of(cluster.hosts),
         "security": security_of(cluster) if has_security else None,

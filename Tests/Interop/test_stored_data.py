@@ -12,6 +12,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from administration import result
 from broker import eventually, needletail
 from cluster import LATEST_VERSION
+from share_workers import drain, share_consumer
 from stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, WITH_ACLS, records_of, security_of, table_of, znodes_of
 
 STORED = sorted(ARCHIVES.glob("*.tar.xz"))
@@ -78,6 +79,11 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
     cluster.start().wait_in_sync()
     assert cluster.metadata_version() == LATEST_VERSION
     check(cluster, manifest)
+
+    if tasks := manifest.get("tasks"):
+        consumer = share_consumer(cluster.client_config(), "workers", "tasks")
+        assert {task.value().decode(): task.delivery_count() for task in drain(consumer, len(tasks))} == tasks
+        consumer.close()
 
     for number in manifest.get("controllers", []):
         assert "is unregistered" in cluster.tool("cluster", "unregister", number)

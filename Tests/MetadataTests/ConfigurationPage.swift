@@ -18,7 +18,7 @@ enum ConfigurationPage {
         ("replication", ["replica.", "leader.", "follower.", "auto.leader."]),
         ("quorum", ["controller.", "metadata.", "broker."]),
         ("topic-defaults", ["num.partitions", "default.", "auto.create.", "delete.topic."]),
-        ("groups", ["group.", "offset"]),
+        ("groups", ["group.", "offset", "share.", "errors."]),
         ("transactions", ["transaction", "producer."]),
         ("zookeeper", ["zookeeper."]),
         ("tls", ["ssl."]),

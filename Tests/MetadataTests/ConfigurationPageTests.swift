@@ -68,7 +68,7 @@ struct ConfigurationPageTests {
             for catalogue in catalogues { names.formUnion(catalogue[name]?.synonyms.map(\.name) ?? []) }
         }
         // Built at run time by `InternalTopic`, `SASLOAuthReader` and `ConfigCatalogue.bounds(ofGroup:)`.
-        for prefix in ["offsets.topic", "transaction.state.log"] {
+        for prefix in ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"] {
             let suffixes = ["num.partitions", "replication.factor", "segment.bytes", "min.isr"]
             names.formUnion(known.intersection(suffixes.map { "\(prefix).\($0)" }))
         }
@@ -76,6 +76,10 @@ struct ConfigurationPageTests {
         for name in names where name.hasPrefix("consumer.") {
             let suffix = name.dropFirst("consumer.".count)
             names.formUnion(["group.consumer.min.\(suffix)", "group.consumer.max.\(suffix)"])
+        }
+        for name in names where name.hasPrefix("share.") {
+            names.formUnion(
+                known.intersection(["min", "max"].map { "group.share.\($0)\(name.dropFirst(5))" }))
         }
         return names
     }

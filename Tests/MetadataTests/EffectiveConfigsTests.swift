@@ -127,7 +127,8 @@ struct EffectiveConfigsTests {
     @Test func `every setting that takes effect has a field`() throws {
         for name in ConfigCatalogue.topic.names {
             let definition = try #require(ConfigCatalogue.topic[name])
-            guard definition.effect == .now else { continue }
+            // Partition leaders read that one from the image.
+            guard definition.effect == .now, name != ShareConfig.acceptsDeadLetters else { continue }
             let other: String
             switch definition.type {
             case .boolean: other = "true"

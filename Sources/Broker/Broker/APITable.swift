@@ -7,6 +7,7 @@ import Partitions
 import Quorum
 package import Requests
 import SecurityAPIs
+import ShareAPIs
 import TransactionAPIs
 import Upkeep
 
@@ -52,7 +53,19 @@ package enum APITable {
             .data { DescribeGroupsHandler(groups: $0.groups) },
             .data { ConsumerGroupDescribeHandler(groups: $0.groups) },
             .data { ListGroupsHandler(groups: $0.groups) },
-            .data { DeleteGroupsHandler(groups: $0.groups) },
+            .data { DeleteGroupsHandler(groups: $0.groups, shares: $0.shareGroups) },
+
+            .data { ShareGroupHeartbeatHandler(groups: $0.groups, shares: $0.shareGroups) },
+            .data { ShareGroupDescribeHandler(groups: $0.groups, shares: $0.shareGroups) },
+            .data { DescribeShareGroupOffsetsHandler(loop: $0.loop, shares: $0.shareGroups) },
+            .data { AlterShareGroupOffsetsHandler(loop: $0.loop, shares: $0.shareGroups) },
+            .data { DeleteShareGroupOffsetsHandler(loop: $0.loop, shares: $0.shareGroups) },
+            .data { ShareFetchHandler(requests: $0.shareRequests) },
+            .data { ShareAcknowledgeHandler(requests: $0.shareRequests) },
+            .data { ReadShareStateHandler(coordinator: $0.shareState) },
+            .data { WriteShareStateHandler(coordinator: $0.shareState) },
+            .data { AlterShareStateHandler(coordinator: $0.shareState) },
+            .data { DescribeShareStateHandler(coordinator: $0.shareState) },
 
             .data { InitProducerIdHandler(loop: $0.loop, transactions: $0.transactions) },
             .data { AddPartitionsToTxnHandler(transactions: $0.transactions) },

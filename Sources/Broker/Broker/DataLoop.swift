@@ -4,6 +4,7 @@ package import Loops
 package import Partitions
 import Replication
 import Requests
+import ShareAPIs
 import TransactionAPIs
 package import Vocabulary
 
@@ -102,6 +103,7 @@ package final class DataLoop {
         case .response(let response, let context): services.dispatcher.deliver(response, for: context)
         case .worked(let work): loop.work.finished(work)
         case .callback(let run): run()
+        case .share(let message): services.sharePartitions.receive(message)
         case .shareOut: services.reader.resumeDeferred()
         case .synced(let outcomes): for outcome in outcomes { writer.synced(outcome) }
         case .journalWritten(let disk, let write): writer.journalWritten(disk, upTo: write)
@@ -117,6 +119,7 @@ package final class DataLoop {
         case .coordinatorsMoved:
             services.groups.runtime.leadershipChanged()
             services.transactions.runtime.leadershipChanged()
+            services.shareState.runtime.leadershipChanged()
         }
         finishCall()
     }
@@ -130,10 +133,12 @@ package final class DataLoop {
         services.peers.advance()
         services.groups.runtime.advance()
         services.transactions.runtime.advance()
+        services.shareState.runtime.advance()
         finishCall()
         var wake = Instant.earliest(loop.timers.nextWake, services.peers.nextWake)
         wake = Instant.earliest(wake, services.groups.runtime.nextWake)
         wake = Instant.earliest(wake, services.transactions.runtime.nextWake)
+        wake = Instant.earliest(wake, services.shareState.runtime.nextWake)
         return Instant.earliest(wake, loop.publishCounters())
     }
 

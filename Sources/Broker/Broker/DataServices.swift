@@ -1,7 +1,9 @@
+import CoordinatorRuntime
 import GroupAPIs
 import Loops
 import Replication
 import Requests
+import ShareAPIs
 import TransactionAPIs
 
 /// The parts of one data loop. Each depends only on those before it. `APITable` gives each handler those that
@@ -17,6 +19,10 @@ final class DataServices {
     let verifier: TransactionVerifier
     let groups: GroupCoordinator
     let transactions: TransactionCoordinator
+    let shareState: ShareCoordinator
+    let shareGroups: ShareGroupAdmin
+    let sharePartitions: SharePartitions
+    let shareRequests: ShareRequests
 
     @_optimize(none)
     init(loop: LoopEnvironment, seed: UInt64) {
@@ -31,6 +37,12 @@ final class DataServices {
         groups = GroupCoordinator(loop: loop, writer: writer, peers: peers)
         transactions = TransactionCoordinator(
             loop: loop, writer: writer, peers: peers, dispatcher: dispatcher)
+        let stateClient = ShareStateClient(loop: loop, peers: peers, dispatcher: dispatcher)
+        shareState = ShareCoordinator(loop: loop, writer: writer, peers: peers)
+        shareGroups = ShareGroupAdmin(loop: loop, groups: groups, client: stateClient)
+        sharePartitions = SharePartitions(loop: loop, writer: writer, peers: peers, client: stateClient)
+        shareRequests = ShareRequests(
+            loop: loop, connections: connections, peers: peers, partitions: sharePartitions)
         APITable.register(in: self)
     }
 }

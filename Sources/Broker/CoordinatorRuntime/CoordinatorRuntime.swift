@@ -55,7 +55,7 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// The shard of a group or transactional id, or the error for the client.
     package func shard(for key: String, writes: Bool) -> Result<Shard, ErrorCode> {
         if key.utf8.count > Self.keyBytesMax {
-            return .failure(kind == .group ? .invalidGroupId : .invalidRequest)
+            return .failure(kind == .transaction ? .invalidRequest : .invalidGroupId)
         }
         guard let topic = loop.topic(of: kind),
             let partition = topic.partition(
@@ -155,10 +155,11 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         commits.respond(reply.untyped, EncodedResponse(response, for: reply.context), after: states)
     }
 
-    /// Waits without a timeout.
     /// - Parameter completion: receives the error for the client if the records were not committed.
-    package func afterCommit(of state: ShardState, completion: @escaping (ErrorCode?) -> Void) {
-        commits.afterCommit(of: [state], timeoutMs: nil, completion: completion)
+    package func afterCommit(
+        of state: ShardState, timeoutMs: Int32? = nil, completion: @escaping (ErrorCode?) -> Void
+    ) {
+        commits.afterCommit(of: [state], timeoutMs: timeoutMs, completion: completion)
     }
 
     // MARK: - Events

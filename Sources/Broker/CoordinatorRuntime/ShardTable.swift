@@ -125,8 +125,11 @@ final class ShardTable<Machine: CoordinatorMachine> {
         shard.isLoaded = true
         if load.recordCount > 0 {
             let message =
-                kind == .group
-                ? "Loaded a group coordinator partition." : "Loaded a transaction coordinator partition."
+                switch kind {
+                case .group: "Loaded a group coordinator partition."
+                case .transaction: "Loaded a transaction coordinator partition."
+                case .share: "Loaded a share coordinator partition."
+                }
             loop.turn.log(.info, message, fields + [("records", "\(load.recordCount)")])
         }
         didLoad(shard)

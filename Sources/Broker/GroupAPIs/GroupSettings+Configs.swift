@@ -22,6 +22,9 @@ extension GroupSettings {
         consumer.heartbeatIntervalMs = Int32(clamping: number("group.consumer.heartbeat.interval.ms", else: 5000))
         consumer.heartbeatIntervalMinMs = Int32(clamping: number("group.consumer.heartbeat.least.interval.ms", else: 500))
         consumer.assignmentIntervalMs = number("group.consumer.assignment.interval.ms", else: 1000)
+        share.sessionTimeoutMs = Int32(clamping: number("group.share.session.timeout.ms", else: 45_000))
+        share.heartbeatIntervalMs = Int32(clamping: number("group.share.heartbeat.interval.ms", else: 5000))
+        share.sizeMax = Int(number("group.share.max.size", else: 200))
         consumer.sizeMax = Int(number("group.consumer.max.size", else: .max))
         consumer.assignors = configs.list("group.consumer.assignors").map(Self.assignor)
         consumer.migration = configs.text("group.consumer.migration.policy").flatMap { .init(rawValue: $0.lowercased()) } ?? .bidirectional

@@ -39,7 +39,12 @@ package enum DataMessage: LoopMessage {
     case fetchBatch(Partition, at: Offset, from: BrokerID, LoopCallback<[UInt8]>)
     /// From the loop to itself: connections that have had their share of a turn may go on.
     case shareOut
+    /// For the loop that has a share group's partitions.
+    case share(any ShareMessage)
 }
+
+/// The messages are defined in `ShareAPIs`, which is above this module.
+package protocol ShareMessage: Sendable {}
 
 /// What the control loop is told.
 package enum ControlMessage: Sendable {

@@ -39,8 +39,9 @@ package struct LoopCounters: Sendable {
     /// Requests, or parts of them, that other brokers were asked in a client's place, and those that they have not answered.
     package var forwardedRequests: UInt64 = 0
     package var forwardingErrors: UInt64 = 0
-    /// By API key.
-    package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 96)
+    package var shares = ShareCounters()
+    /// By `index(ofAPI:)`.
+    package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 100)
 
     package struct RequestCounter: Sendable {
         package var count: UInt64 = 0
@@ -56,21 +57,26 @@ package struct LoopCounters: Sendable {
     /// How often anything was counted that a scrape should not miss.
     package var changes: UInt64 {
         requestCount &+ copiedBytes &+ committedRecordsTruncated &+ possiblyCommittedRecordsTruncated &+ truncationsRefused &+ replicasRecopied
-            &+ transactionsTimedOut
+            &+ transactionsTimedOut &+ shares.changes
     }
     private var requestCount: UInt64 = 0
 
+    /// Numbers the API keys without a large gap. Needletail's own start at 9000, far above Kafka's.
+    package static func index(ofAPI key: Int16) -> Int { key >= 9000 ? Int(key) - 9000 + 96 : key < 96 ? Int(key) : -1 }
+
     package mutating func add(_ errors: ErrorCounts, of apiKey: Int16) {
-        guard requests.indices.contains(Int(apiKey)) else { return }
-        for (code, count) in errors.entries { requests[Int(apiKey)].errors[code, default: 0] += UInt64(count) }
+        let index = Self.index(ofAPI: apiKey)
+        guard requests.indices.contains(index) else { return }
+        for (code, count) in errors.entries { requests[index].errors[code, default: 0] += UInt64(count) }
     }
 
     package mutating func request(_ apiKey: Int16, nanoseconds: Int64) {
         requestCount &+= 1
-        guard apiKey >= 0, Int(apiKey) < requests.count else { return }
-        requests[Int(apiKey)].count += 1
-        requests[Int(apiKey)].nanoseconds += UInt64(max(0, nanoseconds))
-        requests[Int(apiKey)].buckets.record(nanoseconds: nanoseconds)
+        let index = Self.index(ofAPI: apiKey)
+        guard requests.indices.contains(index) else { return }
+        requests[index].count += 1
+        requests[index].nanoseconds += UInt64(max(0, nanoseconds))
+        requests[index].buckets.record(nanoseconds: nanoseconds)
     }
 }
 
@@ -173,6 +179,7 @@ package final class Metrics: Sendable {
     package let clientTraffic = ClientTraffic()
     package let topicClients = TopicClients()
     package let history = TrafficHistory()
+    package let shares = ShareMetrics()
 
     /// More series would overwhelm a scraper.
     package static let groupLagsMax = 10_000

@@ -10,7 +10,7 @@ package final class RequestDispatcher {
     private let connections: ClientConnections
     private let services: EndpointServices
     private let local: LocalHandlers
-    /// By API key.
+    /// By `LoopCounters.index(ofAPI:)`.
     private var endpoints: [(any APIEndpoint)?] = []
     private var inPlace: [any InPlaceHandler] = []
 
@@ -40,14 +40,15 @@ package final class RequestDispatcher {
     }
 
     private func add(_ endpoint: any APIEndpoint) {
-        let index = Int(endpoint.api.key)
+        let index = LoopCounters.index(ofAPI: endpoint.api.key)
         while endpoints.count <= index { endpoints.append(nil) }
         invariant(endpoints[index] == nil, "API \(index) has two handlers")
         endpoints[index] = endpoint
     }
 
     private func endpoint(of apiKey: Int16) -> (any APIEndpoint)? {
-        endpoints.indices.contains(Int(apiKey)) ? endpoints[Int(apiKey)] : nil
+        let index = LoopCounters.index(ofAPI: apiKey)
+        return endpoints.indices.contains(index) ? endpoints[index] : nil
     }
 
     // MARK: - Requests from connections

@@ -4,11 +4,17 @@ import Metadata
 package import Partitions
 package import Vocabulary
 
-/// The two coordinators, and how their keys map to partitions and their partitions to loops.
+/// The coordinators, and how their keys map to partitions and their partitions to loops.
 package enum CoordinatorKind: Sendable {
-    case group, transaction
+    case group, transaction, share
 
-    package var topic: String { self == .group ? TopicName.consumerOffsets : TopicName.transactionState }
+    package var topic: String {
+        switch self {
+        case .group: TopicName.consumerOffsets
+        case .transaction: TopicName.transactionState
+        case .share: TopicName.shareGroupState
+        }
+    }
 
     /// Kafka's mapping, by Java's `String.hashCode`.
     package static func partition(of key: String, count: Int32) -> Int32 {

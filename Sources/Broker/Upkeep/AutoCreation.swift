@@ -38,6 +38,7 @@ struct AutoCreation {
     private func isConfiguredHere(_ topic: String) -> Bool {
         let prefix = [
             TopicName.consumerOffsets: "offsets.topic.", TopicName.transactionState: "transaction.state.log.",
+            TopicName.shareGroupState: "share.coordinator.state.topic.",
         ][topic]
         let names = prefix.map { prefix in
             ["num.partitions", "replication.factor", "min.isr", "segment.bytes"].map { prefix + $0 }

@@ -13,6 +13,7 @@ package struct GroupSettings: Sendable, Equatable {
     package var retentionCheckMs: Int64 = 600_000
 
     package var consumer = ConsumerGroupSettings()
+    package var share = ShareGroups.Settings()
 
     package init() {}
 }

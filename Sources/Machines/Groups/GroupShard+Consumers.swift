@@ -18,6 +18,7 @@ extension GroupShard {
                 }
             }
             try check(request, version: caller.version)
+            if shares.contains(request.groupId) { throw GroupRefusal(.groupIdNotFound, "Group \(request.groupId) is not a consumer group.") }
             guard request.memberEpoch >= 0 else {
                 try existing(request.groupId).leave(request)
                 downgradeIfClassic(request.groupId)
@@ -83,7 +84,7 @@ extension GroupShard {
 
     func existing(_ id: String) throws(GroupRefusal) -> ConsumerGroup {
         if let group = consumerGroups[id] { return group }
-        throw GroupRefusal(.groupIdNotFound, groups[id] == nil ? "Group \(id) not found." : "Group \(id) is not a consumer group.")
+        throw GroupRefusal(.groupIdNotFound, groups[id] == nil && !shares.contains(id) ? "Group \(id) not found." : "Group \(id) is not a consumer group.")
     }
 
     /// The group that somebody joins: there, made now, or a classic one until now.

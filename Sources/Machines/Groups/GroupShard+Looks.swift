@@ -10,7 +10,7 @@ extension GroupShard {
         var none = DescribeGroupsResponse.DescribedGroup()
         none.groupId = id
         none.groupState = "Dead"
-        let isOther = consumerGroups[id] != nil
+        let isOther = consumerGroups[id] != nil || shares.contains(id)
         if version >= 6 {
             none.errorCode = ErrorCode.groupIdNotFound.rawValue
             none.errorMessage = isOther ? "Group \(id) is not a classic group." : "Group \(id) not found."
@@ -18,10 +18,10 @@ extension GroupShard {
         return none
     }
 
-    package var count: Int { groups.count + consumerGroups.count }
+    package var count: Int { groups.count + consumerGroups.count + shares.count }
 
     package func list() -> [ListGroupsResponse.ListedGroup] {
-        groups.values.map { group in
+        shares.list() + groups.values.map { group in
             var one = ListGroupsResponse.ListedGroup()
             one.groupId = group.id
             one.protocolType = group.protocolType ?? ""

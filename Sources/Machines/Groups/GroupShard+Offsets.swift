@@ -11,7 +11,7 @@ extension GroupShard {
         // Who commits in a transaction need not say which member it is.
         let isAnybody = producer != nil && request.generationIdOrMemberEpoch < 0 && request.memberId.isEmpty && request.groupInstanceId == nil
         let consumers = consumerGroup(of: request)
-        let refusal = isAnybody || consumers != nil ? nil : refusalToCommit(request, version: version)
+        let refusal = shares.contains(request.groupId) ? .groupIdNotFound : isAnybody || consumers != nil ? nil : refusalToCommit(request, version: version)
         var answer = OffsetCommitResponse()
         var seen: Set<TopicIDPartition> = []
         answer.topics = request.topics.map { wanted in

@@ -10,6 +10,9 @@ package final class GroupShard: CoordinatorMachine {
     var groups: [ExactText: ClassicGroup] = [:]
     /// Those that the broker assigns. A name stands here or there.
     var consumerGroups: [ExactText: ConsumerGroup] = [:]
+    package private(set) lazy var shares: ShareGroups = ShareGroups(desk) { [unowned self] in
+        groups[$0] != nil || consumerGroups[$0] != nil
+    }
     var lookUps: [PatternLookUp] = []
     /// Groups whose patterns are being looked up.
     var lookingUp: Set<ExactText> = []
@@ -60,6 +63,7 @@ package final class GroupShard: CoordinatorMachine {
     // MARK: - What earlier coordinators wrote
 
     package func replay(_ record: CoordinatorRecord) throws(WireError) {
+        if try shares.replay(record) { return }
         switch try GroupEvent(record) {
         case .offset(let key, let value):
             let place = OffsetPlace(group: key.group, topic: TopicName.repaired(key.topic), partition: key.partition)
@@ -108,12 +112,14 @@ package final class GroupShard: CoordinatorMachine {
         for id in consumerGroups.keys { groups[id] = nil }
         for id in groups.keys.sorted() { groups[id]!.wake() }
         for id in consumerGroups.keys.sorted() { consumerGroups[id]!.wake() }
+        shares.restartSessions()
         desk.deadlines.set(.retention, at: desk.now.instant.adding(milliseconds: desk.settings.retentionCheckMs))
     }
 
     package func excuseDelay() {
         for id in groups.keys.sorted() { groups[id]!.wake() }
         for id in consumerGroups.keys.sorted() { consumerGroups[id]!.hearAll() }
+        shares.restartSessions()
     }
 
     /// Offsets are kept in the name of a group.
@@ -130,6 +136,7 @@ package final class GroupShard: CoordinatorMachine {
             switch timer {
             case .session(let group, let member):
                 groups[group]?.sessionEnded(member.text)
+                shares.sessionEnded(of: member, in: group)
                 drop(member.text, of: group.text, because: "sent no heartbeat within the session timeout")
             case .owing(let group, let member): drop(member.text, of: group.text, because: "exceeded the rebalance timeout")
             case .patterns(let group): lookUpPatterns(of: group.text)
@@ -151,7 +158,7 @@ package final class GroupShard: CoordinatorMachine {
         guard settings.sessionTimeoutMinMs...max(settings.sessionTimeoutMinMs, settings.sessionTimeoutMaxMs) ~= request.sessionTimeoutMs else {
             return desk.answer(caller, JoinGroupResponse(refusing: .invalidSessionTimeout, request.memberId, caller.version))
         }
-        guard request.protocols.count <= GroupDesk.protocolsMax else {
+        guard request.protocols.count <= GroupDesk.protocolsMax, !shares.contains(request.groupId) else {
             return desk.answer(caller, JoinGroupResponse(refusing: .inconsistentGroupProtocol, request.memberId, caller.version))
         }
         let bytes = request.protocols.reduce(request.groupInstanceId?.utf8.count ?? 0) { $0 + $1.metadata.count + $1.name.utf8.count }

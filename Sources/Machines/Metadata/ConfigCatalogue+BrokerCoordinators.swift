@@ -99,12 +99,20 @@ extension ConfigCatalogue {
     @_optimize(none)
     private mutating func addShareCoordinator() {
         let topic = "share.coordinator.state.topic"
-        addLater([
+        addLines(.now, [
             .init(.int, "\(topic).num.partitions", "50", .atLeast(1), "Partition count of __share_group_state."),
             .init(.short, "\(topic).replication.factor", "3", .atLeast(1), "Replication factor of __share_group_state."),
             .init(.short, "\(topic).min.isr", "2", .atLeast(1), "min.insync.replicas of __share_group_state."),
             .init(
                 .int, "\(topic).segment.bytes", "104857600", .atLeast(1_048_576), "segment.bytes of __share_group_state."),
+            .init(
+                .int, "share.coordinator.write.timeout.ms", "5000", .atLeast(1),
+                "How long a share state write waits for replication."),
+            .init(
+                .long, "share.coordinator.memory.max.bytes", "268435456", .atLeast(1_048_576),
+                "Memory for share state on one broker. At the limit, queues stop at their next scheduled record. Needletail only."),
+        ])
+        addLater([
             .init(
                 .int, "\(topic).compression.codec", "0", .range(0, 4),
                 "Compression codec of __share_group_state. 0 means none."),
@@ -118,9 +126,6 @@ extension ConfigCatalogue {
                 .int, "share.coordinator.snapshot.update.records.per.snapshot", "500", .range(0, 500),
                 "Number of share state updates between snapshots."),
             .init(.int, "share.coordinator.threads", "1", .atLeast(1), "Number of share coordinator threads."),
-            .init(
-                .int, "share.coordinator.write.timeout.ms", "5000", .atLeast(1),
-                "How long a share state write waits for replication."),
         ])
         addLater(
             [

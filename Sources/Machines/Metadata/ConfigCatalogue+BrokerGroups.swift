@@ -18,7 +18,7 @@ extension ConfigCatalogue {
             .init(
                 .list, "group.coordinator.rebalance.protocols", "classic,consumer,streams",
                 .listOf(["consumer", "classic", "share", "streams"]),
-                "Enabled group protocols. Needletail serves classic and consumer."),
+                "Enabled group protocols. Needletail serves classic, consumer and share."),
             .init(.int, "group.coordinator.threads", "4", .atLeast(1), "Number of group coordinator threads."),
             .init(
                 .int, "group.coordinator.background.threads", "2", .atLeast(1),
@@ -68,9 +68,14 @@ extension ConfigCatalogue {
     @_optimize(none)
     private mutating func addShareGroups() {
         addAssignments("share")
-        addSessions("share")
+        addSessions("share", .now)
         addLater([
-            .init(.list, "group.share.assignors", "simple", .nonEmpty, "Server-side assignors for share groups."),
+            .init(.list, "group.share.assignors", "simple", .nonEmpty, "Server-side assignors for share groups.")
+        ])
+        addLines(.now, [
+            .init(
+                .string, ShareConfig.deadLetterPrefix, "",
+                "Required prefix of dead-letter topic names. Empty allows any name."),
             .init(.int, "group.share.max.size", "200", .range(1, 1000), "Maximum number of members in a share group."),
             .init(
                 .int, "group.share.max.share.sessions", "2000", .atLeast(1),

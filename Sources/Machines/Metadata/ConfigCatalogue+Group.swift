@@ -20,26 +20,16 @@ extension ConfigCatalogue {
         addGroup(
             "consumer.assignment.interval.ms", .int, "1000", .now, .atLeast(0),
             does: "Minimum time between two computations of the group's assignment.")
-        for kind in ["share", "streams"] {
-            addGroup(
-                "\(kind).session.timeout.ms", .int, "45000", .later, .atLeast(1),
-                does: "A member that sends no heartbeat for this long is removed from the group.")
-            addGroup(
-                "\(kind).heartbeat.interval.ms", .int, "5000", .later, .atLeast(1),
-                does: "Interval between a member's heartbeats.")
-        }
         addGroup(
-            "share.record.lock.duration.ms", .int, "30000", .later, .range(1000, 3_600_000),
-            does: "How long a share consumer holds the lock on a record.")
+            "streams.session.timeout.ms", .int, "45000", .later, .atLeast(1),
+            does: "A member that sends no heartbeat for this long is removed from the group.")
+        addGroup(
+            "streams.heartbeat.interval.ms", .int, "5000", .later, .atLeast(1),
+            does: "Interval between a member's heartbeats.")
         addGroup(
             "streams.num.standby.replicas", .int, "0", .later, .atLeast(0),
             does: "Number of standby replicas per task.")
-        add(
-            "share.auto.offset.reset", .string, "latest", .any, reach: .clusterWide, .later,
-            does: "Initial position of a share group: earliest, latest or by_duration:DURATION.")
-        add(
-            "share.isolation.level", .string, "read_uncommitted", .oneOf(["read_committed", "read_uncommitted"]), reach: .clusterWide, .later,
-            does: "Whether a share group receives records of open and aborted transactions.")
+        addShareGroupConfigs()
     }
 
     /// Between which of the broker's settings a group's own must lie.

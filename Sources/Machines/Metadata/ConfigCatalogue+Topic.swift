@@ -156,8 +156,8 @@ extension ConfigCatalogue {
             "follower.replication.throttled.replicas", .list, "", .throttledReplicas, .medium,
             does: "Replicas to which follower.replication.throttled.rate applies.")
         addTopic(
-            "errors.deadletterqueue.group.enable", .boolean, "false", .any, .medium, .later,
-            does: "Allow share groups to use this topic as a dead-letter queue.")
+            "errors.deadletterqueue.group.enable", .boolean, "false", .any, .medium, .now,
+            does: "Whether share groups may write their dead letters to this topic.")
     }
 
     @_optimize(none)

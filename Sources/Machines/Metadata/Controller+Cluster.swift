@@ -11,7 +11,8 @@ extension Controller {
             throw MetadataError(.invalidRequest, "The cluster is already formatted with cluster ID \(id).")
         }
         if clusterID.isEmpty { throw MetadataError(.invalidRequest, "The cluster ID must not be empty.") }
-        let levels = features.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
+        // The metadata version decides share.version.
+        let levels = features.filter { $0.name != FeatureRange.shareVersion }.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
         // Of all brokers from now on, whatever their configuration files say: see `checkInSyncMin`.
         let inSyncMin = MetadataRecord.configSet(
             .brokerDefault, name: "min.insync.replicas", value: configs.text("min.insync.replicas") ?? "1")
@@ -75,6 +76,9 @@ extension Controller {
         let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
         if current == level { return MetadataDecision(reply: .done) }
         if isMetadata, level < current { throw refuse("A finalized metadata.version cannot be downgraded.") }
+        if name == FeatureRange.shareVersion, level > 0, image.metadataVersion < .shareGroups {
+            throw refuse("It needs metadata.version \(MetadataVersion.shareGroups.rawValue). Run: needletail cluster upgrade --finalize")
+        }
         for broker in image.nodesByID where level > 0 {
             let role = image.controllers[broker.id] == nil ? "Broker" : "Controller"
             guard let range = broker.features.first(where: { $0.name == name }) else {
@@ -92,10 +96,14 @@ extension Controller {
     }
 
     private func records(setting name: String, to level: Int16) -> [MetadataRecord] {
-        let record = MetadataRecord.featureSet(name: name, level: level)
-        guard name == MetadataVersion.feature, image.history == nil else { return [record] }
+        var records = [MetadataRecord.featureSet(name: name, level: level)]
+        guard name == MetadataVersion.feature else { return records }
+        if image.metadataVersion < .shareGroups, level >= MetadataVersion.shareGroups.rawValue {
+            records.append(.featureSet(name: FeatureRange.shareVersion, level: 1))
+        }
+        guard image.history == nil else { return records }
         if level == MetadataVersion.initial.rawValue { return [] }
         var chance = self.chance
-        return [record, .historyStarted(ClusterHistory(id: UUID128(using: &chance), recoveries: 0))]
+        return records + [.historyStarted(ClusterHistory(id: UUID128(using: &chance), recoveries: 0))]
     }
 }

@@ -162,6 +162,9 @@ extension Controller {
         let changed = Set(old.keys).union(values.keys).filter { old[$0]?.exact != values[$0]?.exact }.sorted()
         for name in changed { try ConfigDefinition.checkSize(of: values[name]) }
         try check(values, changed: changed, of: resource)
+        if resource.kind == .group {
+            try ShareConfig.check(changed.compactMap { name in values[name].map { (name, $0) } }, effective(draft.image))
+        }
         if resource.kind == .topic { try MirrorConfig.checkChange(from: old, to: values) }
         for name in changed {
             if let value = values[name] {

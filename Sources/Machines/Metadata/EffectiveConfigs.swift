@@ -109,12 +109,13 @@ package struct EffectiveConfigs: Sendable {
 
     /// A group of consumers, by name, whether it exists or not.
     package func group(_ group: String) -> [ResolvedConfig] {
-        let own = image.config(ConfigResource(.group, group))
-        return ConfigCatalogue.group.names.compactMap { name in
-            guard let definition = ConfigCatalogue.group[name] else { return nil }
-            let common = resolve(name, definition, from: definition.synonyms)
-            return own[name].map { common.overridden(by: $0, from: .group) } ?? common
-        }
+        ConfigCatalogue.group.names.map { self.group(group, $0) }
+    }
+
+    package func group(_ group: String, _ name: String) -> ResolvedConfig {
+        guard let definition = ConfigCatalogue.group[name] else { invariantFailed("no group config \(name)") }
+        let common = resolve(name, definition, from: definition.synonyms)
+        return image.config(ConfigResource(.group, group))[name].map { common.overridden(by: $0, from: .group) } ?? common
     }
 
     /// A broker's boolean in force.

@@ -14,8 +14,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case security = 4
     /// Controller-only nodes, and read-only mirror topics.
     case rolesAndMirrors = 5
+    /// Share groups and their configs.
+    case shareGroups = 6
 
-    package static let latest: MetadataVersion = .rolesAndMirrors
+    package static let latest: MetadataVersion = .shareGroups
     package static let feature: String = "metadata.version"
 
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }

@@ -5,7 +5,8 @@ enum CodecOptimization {
     private static let frequent: [String] = [
         "Produce", "Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "Heartbeat",
         "ConsumerGroupHeartbeat", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "WriteTxnMarkers",
-        "TxnOffsetCommit", "TransactionLog",
+        "TxnOffsetCommit", "TransactionLog", "ShareFetch", "ShareAcknowledge", "WriteShareState",
+        "SharePage", "ShareQueue",
     ]
 
     /// Responses that monitoring tools request for all topics at once, and that an event loop encodes.

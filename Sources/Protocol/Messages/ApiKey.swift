@@ -93,6 +93,10 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
     case deleteShareGroupOffsets = 92
     case streamsGroupTopologyDescriptionUpdate = 93
     case unregisterController = 94
+    case readShareState = 9000
+    case writeShareState = 9001
+    case alterShareState = 9002
+    case describeShareState = 9003
 
     /// The protocol's own name, as in `ApiVersions`.
     package var name: String {
@@ -188,6 +192,10 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .deleteShareGroupOffsets: "DeleteShareGroupOffsets"
             case .streamsGroupTopologyDescriptionUpdate: "StreamsGroupTopologyDescriptionUpdate"
             case .unregisterController: "UnregisterController"
+            case .readShareState: "ReadShareState"
+            case .writeShareState: "WriteShareState"
+            case .alterShareState: "AlterShareState"
+            case .describeShareState: "DescribeShareState"
         }
     }
 
@@ -285,6 +293,10 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .deleteShareGroupOffsets: 0...0
             case .streamsGroupTopologyDescriptionUpdate: 0...0
             case .unregisterController: 0...0
+            case .readShareState: 0...0
+            case .writeShareState: 0...0
+            case .alterShareState: 0...0
+            case .describeShareState: 0...0
         }
     }
 
@@ -382,6 +394,10 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .deleteShareGroupOffsets: 0
             case .streamsGroupTopologyDescriptionUpdate: 0
             case .unregisterController: 0
+            case .readShareState: 0
+            case .writeShareState: 0
+            case .alterShareState: 0
+            case .describeShareState: 0
         }
     }
 }

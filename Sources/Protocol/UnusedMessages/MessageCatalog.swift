@@ -97,6 +97,10 @@ package enum MessageCatalog {
         DeleteShareGroupOffsetsRequest.self,
         StreamsGroupTopologyDescriptionUpdateRequest.self,
         UnregisterControllerRequest.self,
+        ReadShareStateRequest.self,
+        WriteShareStateRequest.self,
+        AlterShareStateRequest.self,
+        DescribeShareStateRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -191,6 +195,10 @@ package enum MessageCatalog {
         DeleteShareGroupOffsetsResponse.self,
         StreamsGroupTopologyDescriptionUpdateResponse.self,
         UnregisterControllerResponse.self,
+        ReadShareStateResponse.self,
+        WriteShareStateResponse.self,
+        AlterShareStateResponse.self,
+        DescribeShareStateResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [
@@ -235,6 +243,10 @@ package enum MessageCatalog {
         ShareGroupTargetAssignmentMemberValue.self,
         ShareGroupTargetAssignmentMetadataKey.self,
         ShareGroupTargetAssignmentMetadataValue.self,
+        SharePageKey.self,
+        SharePageValue.self,
+        ShareQueueKey.self,
+        ShareQueueValue.self,
         ShareSnapshotKey.self,
         ShareSnapshotValue.self,
         ShareUpdateKey.self,

@@ -10,6 +10,22 @@ extension LogReader {
         do throws(DiskError) { return try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount) } catch { throw .disk(error) }
     }
 
+    /// The same as a consumer sees them: below `bound`, and with their aborted transactions if `tellsAborted`.
+    package func consumerBatches(from: Offset, maxBytes: Int, bound: Offset, tellsAborted: Bool) throws(LogError) -> (
+        bytes: [UInt8], aborted: [AbortedTransaction]
+    ) {
+        let slice: LogSlice? =
+            switch try locate(from: from, maxBytes: maxBytes, bound: bound, minOneBatch: true, tellsAborted: tellsAborted, skipsUnreadable: true) {
+            case .nothing: nil
+            case .slice(let slice): slice
+            case .lookUp(let lookUp): try lookUp.run(mayWait: true)
+            }
+        guard let slice else { return ([], []) }
+        do throws(DiskError) { return (try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount), slice.aborted) } catch {
+            throw .disk(error)
+        }
+    }
+
     package enum Soundness: Sendable {
         /// Up to there all checksums hold.
         case sound(upTo: Offset, byteCount: Int)

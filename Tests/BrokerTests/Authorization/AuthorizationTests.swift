@@ -11,7 +11,8 @@ import Vocabulary
 /// Runs every row of the permission table against a whole broker with real ACLs.
 struct AuthorizationTests {
     private static let rules: [AccessRule] =
-        AccessRule.data + AccessRule.coordinators + AccessRule.cluster + AccessRule.security
+        AccessRule.data + AccessRule.coordinators + AccessRule.shares + AccessRule.cluster
+        + AccessRule.security
     private static let denials: Set<ErrorCode> = [
         .clusterAuthorizationFailed, .topicAuthorizationFailed, .groupAuthorizationFailed,
         .transactionalIdAuthorizationFailed, .delegationTokenAuthorizationFailed,

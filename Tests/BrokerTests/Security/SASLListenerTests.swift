@@ -80,7 +80,7 @@ struct SASLListenerTests {
     func `no other API is accepted before authentication`(apiKey: Int16) throws {
         let harness = harness()
         let peer = harness.connect()
-        harness.send(frame([0, UInt8(apiKey), 0, 1, 0, 0, 0, 1, 0, 0]), from: peer)
+        harness.send(frame([UInt8(apiKey >> 8), UInt8(apiKey & 255), 0, 1, 0, 0, 0, 1, 0, 0]), from: peer)
         #expect(peer.connection.isClosing && peer.connection.output.isEmpty)
         #expect(harness.auditFields("reason").first?.hasSuffix("this listener requires SASL") == true)
     }

@@ -218,6 +218,12 @@ package final class ProduceHandler: InPlaceHandler {
     /// - Parameter name: empty for a topic id that has no logs here yet.
     private func denial(ofTopic name: String, id: TopicID, _ pending: PendingProduce) -> ErrorCode? {
         guard let grants else { return nil }
+        // Brokers write dead letters under their own identity, which may have only ClusterAction.
+        if pending.context.origin.kind == .peer, loop.topology.image.acceptsDeadLetters(topic: name),
+            loop.permissions(for: pending.context).isFromBroker
+        {
+            return nil
+        }
         let access = Access(.write, topic: name, id: pending.version >= 13 && name.isEmpty ? id : .zero)
         let error = grants.denial(of: access, topic: id, for: pending.context)
         // The caller rejects an unknown id in a way that keeps the producer's batches in order.

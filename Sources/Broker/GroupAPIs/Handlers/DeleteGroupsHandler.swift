@@ -8,8 +8,12 @@ package import Vocabulary
 /// DeleteGroups (42). Source: KIP-229.
 package final class DeleteGroupsHandler: APIHandler {
     private let groups: GroupCoordinator
+    private let shares: ShareGroupAdmin
 
-    package init(groups: GroupCoordinator) { self.groups = groups }
+    package init(groups: GroupCoordinator, shares: ShareGroupAdmin) {
+        self.groups = groups
+        self.shares = shares
+    }
 
     /// `route` checks each group.
     @_optimize(none)
@@ -38,11 +42,15 @@ package final class DeleteGroupsHandler: APIHandler {
     @_optimize(none)
     package func handle(_ request: DeleteGroupsRequest, _ reply: Reply<DeleteGroupsResponse>) {
         var dependencies: [ShardState] = []
+        var shareGroups: Set<ExactText> = []
         var response = DeleteGroupsResponse()
         response.results = request.groupsNames.uniqued { $0 }.map { group in
             if group.isEmpty { return Self.result(of: group, .invalidGroupId) }
             switch groups.runtime.shard(for: group, writes: true) {
             case .failure(let error): return Self.result(of: group, error)
+            case .success(let shard) where shard.machine.shares.contains(group):
+                shareGroups.insert(group.exact)
+                return Self.result(of: group, .none)
             case .success(let shard):
                 let error = shard.machine.delete(group)
                 groups.runtime.flush(shard)
@@ -50,7 +58,16 @@ package final class DeleteGroupsHandler: APIHandler {
                 return Self.result(of: group, error)
             }
         }
-        groups.runtime.respond(reply, response, after: dependencies)
+        var pendingCount = shareGroups.count
+        if pendingCount == 0 { return groups.runtime.respond(reply, response, after: dependencies) }
+        for (index, result) in response.results.enumerated() where shareGroups.contains(result.groupId.exact)
+        {
+            shares.delete(result.groupId) { [unowned self] error in
+                response.results[index].errorCode = error.rawValue
+                pendingCount -= 1
+                if pendingCount == 0 { groups.runtime.respond(reply, response, after: dependencies) }
+            }
+        }
     }
 
     private static func result(of group: String, _ error: ErrorCode)

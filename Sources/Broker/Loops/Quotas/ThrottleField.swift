@@ -12,7 +12,7 @@ package enum ThrottleField {
         self = .at(bodyOffset: 0)
         switch api {
         case .produce, .fetch, .apiVersions, .saslHandshake, .saslAuthenticate, .writeTxnMarkers,
-            .describeQuorum:
+            .describeQuorum, .readShareState, .writeShareState, .alterShareState, .describeShareState:
             return nil
         case .createDelegationToken, .renewDelegationToken, .expireDelegationToken, .describeDelegationToken:
             self = .last

@@ -72,6 +72,7 @@ package final class ClientConnections {
         connections[connection.id] = nil
         loop.counters.connectionsClosed += 1
         connection.client.delayedRequest.take()?.connectionClosed()
+        connection.client.shareSessions.take()?.connectionClosed()
         loop.work.drop(of: connection)
     }
 

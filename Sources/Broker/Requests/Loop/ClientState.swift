@@ -9,11 +9,18 @@ package protocol DelayedRequest: AnyObject {
     func connectionClosed()
 }
 
+/// State that a handler keeps for as long as a connection is open.
+package protocol ConnectionResource: AnyObject {
+    func connectionClosed()
+}
+
 /// What a data loop keeps with a connection.
 package final class ClientState {
     /// Replaced when the sender authenticates or identifies itself.
     package var origin: RequestOrigin
     package var delayedRequest: (any DelayedRequest)?
+    /// A connection that has any stays on its loop.
+    package var shareSessions: (any ConnectionResource)? { didSet { affinity.pin() } }
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
     package var hasForwardedWithoutAcks: Bool = false

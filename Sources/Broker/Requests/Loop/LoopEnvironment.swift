@@ -23,7 +23,7 @@ package final class LoopEnvironment {
     package var random: SeededGenerator
     let loopCount: Int
     let authorizer: (any Authorizer)?
-    private var coordinatorTopics: (groups: Topic?, transactions: Topic?) = (nil, nil)
+    private var coordinatorTopics: (groups: Topic?, transactions: Topic?, shares: Topic?) = (nil, nil, nil)
     private var reports: CounterReports
     private var lastConnectionID: UInt64 = 0
 
@@ -59,13 +59,18 @@ package final class LoopEnvironment {
         hasQuotas = !topology.image.clientQuotas.isEmpty
         coordinatorTopics = (
             topology.topic(named: CoordinatorKind.group.topic),
-            topology.topic(named: CoordinatorKind.transaction.topic)
+            topology.topic(named: CoordinatorKind.transaction.topic),
+            topology.topic(named: CoordinatorKind.share.topic)
         )
     }
 
     /// The coordinator's topic in `topology`, without a lookup by name.
     package func topic(of kind: CoordinatorKind) -> Topic? {
-        kind == .group ? coordinatorTopics.groups : coordinatorTopics.transactions
+        switch kind {
+        case .group: coordinatorTopics.groups
+        case .transaction: coordinatorTopics.transactions
+        case .share: coordinatorTopics.shares
+        }
     }
 
     /// - Returns: when to call again, if there are unpublished counts.

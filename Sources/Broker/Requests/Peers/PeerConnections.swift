@@ -23,6 +23,7 @@ package enum PeerFailure: Error, Equatable {
 /// A broker handles a connection's requests one at a time, so each purpose has its own connection.
 package enum PeerPurpose: Hashable {
     case replication, catchUp, repair, groupLag, verification, markers, forwarding
+    case shareReads, shareWrites, shareAdmin, deadLetters
 }
 
 /// One data loop's connections to the other brokers.

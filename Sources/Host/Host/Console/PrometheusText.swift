@@ -140,6 +140,7 @@ package enum PrometheusText {
 
         partitionNumbers(&text, partitions)
         groupLags(&text, metrics.groupLags, now: process.now)
+        ShareMetricsText.render(&text, metrics.shares, loops.map(\.counters.shares), now: process.now)
 
         quorum(&text, metrics.quorum)
         journalSyncs(&text, process.disks)
@@ -231,7 +232,7 @@ package enum PrometheusText {
         var histograms = ""
         var errorCounts = ""
         for api in ApiKey.allCases {
-            let index = Int(api.rawValue)
+            let index = LoopCounters.index(ofAPI: api.rawValue)
             var count: UInt64 = 0
             var nanoseconds: UInt64 = 0
             var buckets = [UInt64](repeating: 0, count: InlineHistogram.bounds.count + 1)

@@ -18,7 +18,7 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readNullableString(frame, &at, flexible: true, "ShareAcknowledgeRequest.groupId")
         self.memberId = try readNullableString(frame, &at, flexible: true, "ShareAcknowledgeRequest.memberId")
@@ -30,7 +30,7 @@ package struct ShareAcknowledgeRequest: RequestMessage {
         try skipTags(frame, &at, "ShareAcknowledgeRequest")
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 2 || !self.isRenewAck, "ShareAcknowledgeRequest.isRenewAck would be lost")
         var size: Int = 5
@@ -43,7 +43,7 @@ package struct ShareAcknowledgeRequest: RequestMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.groupId, out, &at, flexible: true)
         writeNullableString(self.memberId, out, &at, flexible: true)
@@ -61,21 +61,21 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ShareAcknowledgeRequest.topics.partitions.partitionIndex")
             self.acknowledgementBatches = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 18, "ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches")
             try skipTags(frame, &at, "ShareAcknowledgeRequest.topics.partitions")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 5
             size += arraySize(self.acknowledgementBatches, version: version, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeArray(self.acknowledgementBatches, out, &at, version: version, flexible: true)
@@ -89,21 +89,21 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareAcknowledgeRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 6, "ShareAcknowledgeRequest.topics.partitions")
             try skipTags(frame, &at, "ShareAcknowledgeRequest.topics")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -118,7 +118,7 @@ package struct ShareAcknowledgeRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches.lastOffset")
@@ -126,14 +126,14 @@ package struct ShareAcknowledgeRequest: RequestMessage {
             try skipTags(frame, &at, "ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.acknowledgeTypes, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)
@@ -157,7 +157,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ShareAcknowledgeResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ShareAcknowledgeResponse.errorCode")
@@ -170,7 +170,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
         try skipTags(frame, &at, "ShareAcknowledgeResponse")
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         var size: Int = 7
         size += nullableStringSize(self.errorMessage, flexible: true)
@@ -182,7 +182,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -195,7 +195,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
         writeUVarint(0, out, &at)
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         if self.errorCode != 0 { visit(self.errorCode) }
         for element0 in self.responses {
@@ -211,19 +211,19 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "ShareAcknowledgeResponse.responses.partitions.currentLeader.leaderId")
             self.leaderEpoch = try readInt32(frame, &at, "ShareAcknowledgeResponse.responses.partitions.currentLeader.leaderEpoch")
             try skipTags(frame, &at, "ShareAcknowledgeResponse.responses.partitions.currentLeader")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 9
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.leaderId, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -239,7 +239,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "ShareAcknowledgeResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "ShareAcknowledgeResponse.nodeEndpoints.host")
@@ -248,7 +248,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
             try skipTags(frame, &at, "ShareAcknowledgeResponse.nodeEndpoints")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 9
             size += stringSize(self.host, flexible: true)
@@ -256,7 +256,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -274,7 +274,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ShareAcknowledgeResponse.responses.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "ShareAcknowledgeResponse.responses.partitions.errorCode")
@@ -283,7 +283,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
             try skipTags(frame, &at, "ShareAcknowledgeResponse.responses.partitions")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 7
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -291,7 +291,7 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -307,21 +307,21 @@ package struct ShareAcknowledgeResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareAcknowledgeResponse.responses.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 17, "ShareAcknowledgeResponse.responses.partitions")
             try skipTags(frame, &at, "ShareAcknowledgeResponse.responses")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

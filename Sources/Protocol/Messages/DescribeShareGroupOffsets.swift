@@ -11,26 +11,45 @@ package struct DescribeShareGroupOffsetsRequest: RequestMessage {
     package static var flexibleFrom: Int16 { 0 }
 
     package var groups: [DescribeShareGroupOffsetsRequestGroup] = []
+    package var includeCounts: Bool = false
 
     package init() {}
 
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groups = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeShareGroupOffsetsRequest.groups")
-        try skipTags(frame, &at, "DescribeShareGroupOffsetsRequest")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeShareGroupOffsetsRequest")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeShareGroupOffsetsRequest") {
+            switch tag.number {
+            case 9000:
+                self.includeCounts = try readBool(frame, &at, "DescribeShareGroupOffsetsRequest.includeCounts")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "DescribeShareGroupOffsetsRequest")
+        }
     }
 
     @_optimize(none)
     package func size(version: Int16) -> Int {
         var size: Int = 1
         size += arraySize(self.groups, version: version, flexible: true)
+        if self.includeCounts {
+            size += taggedFieldSize(9000, byteCount: 1)
+        }
         return size
     }
 
     @_optimize(none)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeArray(self.groups, out, &at, version: version, flexible: true)
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if self.includeCounts { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if self.includeCounts {
+            writeTag(9000, byteCount: 1, out, &at)
+            writeBool(self.includeCounts, out, &at)
+        }
     }
 
     package struct DescribeShareGroupOffsetsRequestGroup: Message {
@@ -178,6 +197,15 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         package var lag: Int64 = -1  // 1+
         package var errorCode: Int16 = 0
         package var errorMessage: String? = nil
+        package var endOffset: Int64 = -1
+        package var waiting: Int64 = 0
+        package var scheduled: Int64 = 0
+        package var inFlight: Int64 = 0
+        package var deadLettersPending: Int64 = 0
+        package var dead: Int64 = 0
+        package var expired: Int64 = 0
+        package var oldestWaitingTime: Int64 = -1
+        package var nextDueTime: Int64 = -1
 
         package init() {}
 
@@ -191,7 +219,32 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
             }
             self.errorCode = try readInt16(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.errorCode")
             self.errorMessage = try readNullableString(frame, &at, flexible: true, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.errorMessage")
-            try skipTags(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeShareGroupOffsetsResponse.groups.topics.partitions") {
+                switch tag.number {
+                case 9000:
+                    self.endOffset = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.endOffset")
+                case 9001:
+                    self.waiting = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.waiting")
+                case 9002:
+                    self.scheduled = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.scheduled")
+                case 9003:
+                    self.inFlight = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.inFlight")
+                case 9004:
+                    self.deadLettersPending = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.deadLettersPending")
+                case 9005:
+                    self.dead = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.dead")
+                case 9006:
+                    self.expired = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.expired")
+                case 9007:
+                    self.oldestWaitingTime = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.oldestWaitingTime")
+                case 9008:
+                    self.nextDueTime = try readInt64(frame, &at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions.nextDueTime")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeShareGroupOffsetsResponse.groups.topics.partitions")
+            }
         }
 
         @_optimize(none)
@@ -201,6 +254,33 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
                 size += 8
             }
             size += nullableStringSize(self.errorMessage, flexible: true)
+            if self.endOffset != -1 {
+                size += taggedFieldSize(9000, byteCount: 8)
+            }
+            if self.waiting != 0 {
+                size += taggedFieldSize(9001, byteCount: 8)
+            }
+            if self.scheduled != 0 {
+                size += taggedFieldSize(9002, byteCount: 8)
+            }
+            if self.inFlight != 0 {
+                size += taggedFieldSize(9003, byteCount: 8)
+            }
+            if self.deadLettersPending != 0 {
+                size += taggedFieldSize(9004, byteCount: 8)
+            }
+            if self.dead != 0 {
+                size += taggedFieldSize(9005, byteCount: 8)
+            }
+            if self.expired != 0 {
+                size += taggedFieldSize(9006, byteCount: 8)
+            }
+            if self.oldestWaitingTime != -1 {
+                size += taggedFieldSize(9007, byteCount: 8)
+            }
+            if self.nextDueTime != -1 {
+                size += taggedFieldSize(9008, byteCount: 8)
+            }
             return size
         }
 
@@ -214,7 +294,53 @@ package struct DescribeShareGroupOffsetsResponse: ResponseMessage {
             }
             writeInt16(self.errorCode, out, &at)
             writeNullableString(self.errorMessage, out, &at, flexible: true)
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if self.endOffset != -1 { tags += 1 }
+            if self.waiting != 0 { tags += 1 }
+            if self.scheduled != 0 { tags += 1 }
+            if self.inFlight != 0 { tags += 1 }
+            if self.deadLettersPending != 0 { tags += 1 }
+            if self.dead != 0 { tags += 1 }
+            if self.expired != 0 { tags += 1 }
+            if self.oldestWaitingTime != -1 { tags += 1 }
+            if self.nextDueTime != -1 { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if self.endOffset != -1 {
+                writeTag(9000, byteCount: 8, out, &at)
+                writeInt64(self.endOffset, out, &at)
+            }
+            if self.waiting != 0 {
+                writeTag(9001, byteCount: 8, out, &at)
+                writeInt64(self.waiting, out, &at)
+            }
+            if self.scheduled != 0 {
+                writeTag(9002, byteCount: 8, out, &at)
+                writeInt64(self.scheduled, out, &at)
+            }
+            if self.inFlight != 0 {
+                writeTag(9003, byteCount: 8, out, &at)
+                writeInt64(self.inFlight, out, &at)
+            }
+            if self.deadLettersPending != 0 {
+                writeTag(9004, byteCount: 8, out, &at)
+                writeInt64(self.deadLettersPending, out, &at)
+            }
+            if self.dead != 0 {
+                writeTag(9005, byteCount: 8, out, &at)
+                writeInt64(self.dead, out, &at)
+            }
+            if self.expired != 0 {
+                writeTag(9006, byteCount: 8, out, &at)
+                writeInt64(self.expired, out, &at)
+            }
+            if self.oldestWaitingTime != -1 {
+                writeTag(9007, byteCount: 8, out, &at)
+                writeInt64(self.oldestWaitingTime, out, &at)
+            }
+            if self.nextDueTime != -1 {
+                writeTag(9008, byteCount: 8, out, &at)
+                writeInt64(self.nextDueTime, out, &at)
+            }
         }
     }
 

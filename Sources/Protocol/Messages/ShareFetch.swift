@@ -25,7 +25,7 @@ package struct ShareFetchRequest: RequestMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.groupId = try readNullableString(frame, &at, flexible: true, "ShareFetchRequest.groupId")
         self.memberId = try readNullableString(frame, &at, flexible: true, "ShareFetchRequest.memberId")
@@ -46,7 +46,7 @@ package struct ShareFetchRequest: RequestMessage {
         try skipTags(frame, &at, "ShareFetchRequest")
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.maxRecords == 0, "ShareFetchRequest.maxRecords would be lost")
         assert(version >= 1 || self.batchSize == 0, "ShareFetchRequest.batchSize would be lost")
@@ -65,7 +65,7 @@ package struct ShareFetchRequest: RequestMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeNullableString(self.groupId, out, &at, flexible: true)
         writeNullableString(self.memberId, out, &at, flexible: true)
@@ -93,7 +93,7 @@ package struct ShareFetchRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareFetchRequest.topics.partitions.acknowledgementBatches.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "ShareFetchRequest.topics.partitions.acknowledgementBatches.lastOffset")
@@ -101,14 +101,14 @@ package struct ShareFetchRequest: RequestMessage {
             try skipTags(frame, &at, "ShareFetchRequest.topics.partitions.acknowledgementBatches")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.acknowledgeTypes, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)
@@ -124,7 +124,7 @@ package struct ShareFetchRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ShareFetchRequest.topics.partitions.partitionIndex")
             if version <= 0 {
@@ -134,7 +134,7 @@ package struct ShareFetchRequest: RequestMessage {
             try skipTags(frame, &at, "ShareFetchRequest.topics.partitions")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             assert(version <= 0 || self.partitionMaxBytes == 0, "ShareFetchRequest.topics.partitions.partitionMaxBytes would be lost")
             var size: Int = 5
@@ -145,7 +145,7 @@ package struct ShareFetchRequest: RequestMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             if version <= 0 {
@@ -162,21 +162,21 @@ package struct ShareFetchRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareFetchRequest.topics.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 6, "ShareFetchRequest.topics.partitions")
             try skipTags(frame, &at, "ShareFetchRequest.topics")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)
@@ -190,21 +190,21 @@ package struct ShareFetchRequest: RequestMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareFetchRequest.forgottenTopicsData.topicId")
             self.partitions = try readIntegers(frame, &at, flexible: true, "ShareFetchRequest.forgottenTopicsData.partitions")
             try skipTags(frame, &at, "ShareFetchRequest.forgottenTopicsData")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += integersSize(self.partitions, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeIntegers(self.partitions, out, &at, flexible: true)
@@ -227,7 +227,7 @@ package struct ShareFetchResponse: ResponseMessage {
 
     package init() {}
 
-    @_optimize(none)
+    @inline(never)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ShareFetchResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ShareFetchResponse.errorCode")
@@ -240,7 +240,7 @@ package struct ShareFetchResponse: ResponseMessage {
         try skipTags(frame, &at, "ShareFetchResponse")
     }
 
-    @_optimize(none)
+    @inline(never)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.acquisitionLockTimeoutMs == 0, "ShareFetchResponse.acquisitionLockTimeoutMs would be lost")
         var size: Int = 7
@@ -253,7 +253,7 @@ package struct ShareFetchResponse: ResponseMessage {
         return size
     }
 
-    @_optimize(none)
+    @inline(never)
     package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
         writeInt32(self.throttleTimeMs, out, &at)
         writeInt16(self.errorCode, out, &at)
@@ -266,7 +266,7 @@ package struct ShareFetchResponse: ResponseMessage {
         writeUVarint(0, out, &at)
     }
 
-    @_optimize(none)
+    @inline(never)
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         if self.errorCode != 0 { visit(self.errorCode) }
         for element0 in self.responses {
@@ -284,7 +284,7 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.firstOffset = try readInt64(frame, &at, "ShareFetchResponse.responses.partitions.acquiredRecords.firstOffset")
             self.lastOffset = try readInt64(frame, &at, "ShareFetchResponse.responses.partitions.acquiredRecords.lastOffset")
@@ -292,12 +292,12 @@ package struct ShareFetchResponse: ResponseMessage {
             try skipTags(frame, &at, "ShareFetchResponse.responses.partitions.acquiredRecords")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 19
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt64(self.firstOffset, out, &at)
             writeInt64(self.lastOffset, out, &at)
@@ -312,19 +312,19 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.leaderId = try readInt32(frame, &at, "ShareFetchResponse.responses.partitions.currentLeader.leaderId")
             self.leaderEpoch = try readInt32(frame, &at, "ShareFetchResponse.responses.partitions.currentLeader.leaderEpoch")
             try skipTags(frame, &at, "ShareFetchResponse.responses.partitions.currentLeader")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             return 9
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.leaderId, out, &at)
             writeInt32(self.leaderEpoch, out, &at)
@@ -340,7 +340,7 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.nodeId = try readInt32(frame, &at, "ShareFetchResponse.nodeEndpoints.nodeId")
             self.host = try readString(frame, &at, flexible: true, "ShareFetchResponse.nodeEndpoints.host")
@@ -349,7 +349,7 @@ package struct ShareFetchResponse: ResponseMessage {
             try skipTags(frame, &at, "ShareFetchResponse.nodeEndpoints")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 9
             size += stringSize(self.host, flexible: true)
@@ -357,7 +357,7 @@ package struct ShareFetchResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.nodeId, out, &at)
             writeString(self.host, out, &at, flexible: true)
@@ -379,7 +379,7 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.partitionIndex = try readInt32(frame, &at, "ShareFetchResponse.responses.partitions.partitionIndex")
             self.errorCode = try readInt16(frame, &at, "ShareFetchResponse.responses.partitions.errorCode")
@@ -396,7 +396,7 @@ package struct ShareFetchResponse: ResponseMessage {
             try skipTags(frame, &at, "ShareFetchResponse.responses.partitions")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 9
             size += nullableStringSize(self.errorMessage, flexible: true)
@@ -407,7 +407,7 @@ package struct ShareFetchResponse: ResponseMessage {
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeInt32(self.partitionIndex, out, &at)
             writeInt16(self.errorCode, out, &at)
@@ -431,21 +431,21 @@ package struct ShareFetchResponse: ResponseMessage {
 
         package init() {}
 
-        @_optimize(none)
+        @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.topicId = try readUUID(frame, &at, "ShareFetchResponse.responses.topicId")
             self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "ShareFetchResponse.responses.partitions")
             try skipTags(frame, &at, "ShareFetchResponse.responses")
         }
 
-        @_optimize(none)
+        @inline(never)
         package func size(version: Int16) -> Int {
             var size: Int = 17
             size += arraySize(self.partitions, version: version, flexible: true)
             return size
         }
 
-        @_optimize(none)
+        @inline(never)
         package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
             writeUUID(self.topicId, out, &at)
             writeArray(self.partitions, out, &at, version: version, flexible: true)

@@ -1,0 +1,80 @@
+import Metadata
+import Partitions
+import Records
+import Shares
+import Vocabulary
+
+/// Builds one batch of dead letters, with the headers of KIP-1191.
+struct DeadLetterBatch {
+    private static let headerPrefix: [UInt8] = Array("__dlq.errors.".utf8)
+
+    private(set) var offsets: [Int64] = []
+    /// Records that do not fit into the dead-letter topic, and whose letters lack their contents.
+    private(set) var oversizedCount: Int = 0
+    private var builder: BatchBuilder = BatchBuilder()
+    private let scope: QueueScope
+    private let bytesMax: Int
+    private let now: Timestamp
+
+    init(of scope: QueueScope, bytesMax: Int, now: Timestamp) {
+        (self.scope, self.bytesMax, self.now) = (scope, bytesMax, now)
+    }
+
+    /// - Parameter original: the record to copy.
+    /// - Returns: false if the batch is full.
+    mutating func add(_ offset: Int64, _ entry: TaskEntry, original: (batch: TaskBatch, index: Int)?) -> Bool
+    {
+        let context = headers(offset, entry)
+        var (key, value, headers) = original.flatMap(Self.contents) ?? (nil, nil, [])
+        headers += context
+        var size = builder.sizeIncrease(timestamp: now.milliseconds, key: key, value: value, headers: headers)
+        if builder.isEmpty, builder.sizeInBytes + size > bytesMax {
+            (key, value, headers, size) = (nil, nil, context, 0)
+            oversizedCount += 1
+        }
+        guard builder.isEmpty || builder.sizeInBytes + size <= bytesMax else { return false }
+        builder.append(timestamp: now.milliseconds, key: key, value: value, headers: headers)
+        offsets.append(offset)
+        return true
+    }
+
+    mutating func finish() -> [UInt8] { builder.finish() }
+
+    private func headers(_ offset: Int64, _ entry: TaskEntry) -> [BatchBuilder.Header] {
+        let message =
+            switch FailureCause(rawValue: entry.time) {
+            case .rejected, nil: "Rejected by the consumer."
+            case .deliveryLimit: "Reached the delivery count limit."
+            case .removedFromLog: "Removed from the log before it was finished."
+            }
+        let fields = [
+            ("topic", scope.partition.id.topic), ("partition", "\(scope.key.partition)"),
+            ("offset", "\(offset)"),
+            ("group", scope.group), ("delivery.count", "\(entry.deliveries)"), ("message", message),
+        ]
+        return fields.map { (Self.headerPrefix + $0.utf8, Array($1.utf8)) }
+    }
+
+    /// Without the context headers of an earlier failure.
+    private static func contents(of found: (batch: TaskBatch, index: Int)) -> (
+        key: [UInt8]?, value: [UInt8]?, headers: [BatchBuilder.Header]
+    )? {
+        let payload = found.batch.payload
+        do {
+            return try payload.withUnsafeBytes { bytes in
+                var at = found.batch.records[found.index].bytes.lowerBound
+                var headers: [BatchBuilder.Header] = []
+                let record = try readRecord(bytes.bytes, &at)
+                try forEachHeader(of: record, in: bytes.bytes) { key, value in
+                    if payload[key].starts(with: headerPrefix) { return }
+                    headers.append((Array(payload[key]), value.map { Array(payload[$0]) }))
+                }
+                return (
+                    record.key.map { Array(payload[$0]) }, record.value.map { Array(payload[$0]) }, headers
+                )
+            }
+        } catch {
+            invariantFailed("a record that was parsed before does not parse: \(error)")
+        }
+    }
+}

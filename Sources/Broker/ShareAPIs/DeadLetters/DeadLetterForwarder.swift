@@ -1,0 +1,115 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Requests
+import Shares
+import Vocabulary
+
+/// Moves one queue's failed records to its dead-letter topic, one batch at a time (KIP-1191).
+///
+/// A record is archived only after its dead letter is committed. A failure in between repeats the letter.
+final class DeadLetterForwarder {
+    private static let recordsMax: Int = 500
+    private static let retryMs: Int64 = 500
+
+    private(set) var isBusy: Bool = false
+    private let queue: DeliveryQueue
+    private let writer: QueueWriter
+    private let scope: QueueScope
+    private let services: ShareServices
+    private let didFinish: () -> Void
+    private var pausedUntil: Instant?
+    private var errorLine: RepeatedLine = RepeatedLine()
+    private var sizeLine: RepeatedLine = RepeatedLine()
+
+    init(
+        _ queue: DeliveryQueue, _ writer: QueueWriter, _ scope: QueueScope, _ services: ShareServices,
+        didFinish: @escaping () -> Void
+    ) {
+        (self.queue, self.writer, self.scope) = (queue, writer, scope)
+        (self.services, self.didFinish) = (services, didFinish)
+    }
+
+    private var loop: LoopEnvironment { services.loop }
+
+    func startIfNeeded() {
+        guard queue.count(.failed) > 0, !isBusy, pausedUntil ?? loop.now <= loop.now else { return }
+        isBusy = true
+        let offsets = queue.offsets(.failed, atMost: Self.recordsMax)
+        // A former leader must not report a record that a member has accepted elsewhere.
+        writer.afterCommit { [self] isCommitted in
+            if isCommitted { read(offsets) } else { isBusy = false }
+        }
+    }
+
+    @_optimize(none)
+    private func read(_ offsets: [Int64]) {
+        guard let name = queue.rules.deadLetterTopic else { return finish(archiving: offsets) }
+        let configs = loop.configs
+        if let problem = ShareConfig.problem(ofName: name, prefix: queue.rules.deadLetterPrefix)
+            ?? ShareConfig.problem(ofTopic: name, configs)
+        {
+            return fail(problem)
+        }
+        guard let topic = loop.topology.topic(named: name), configs.image.topicIDs[name] == topic.id else {
+            return fail("create topic \(name) with \(ShareConfig.acceptsDeadLetters)=true")
+        }
+        guard queue.rules.copiesDeadRecords else { return produce(offsets, from: [], to: topic) }
+        guard let log = scope.bounds, offsets[offsets.count - 1] < log.highWatermark else { return pause() }
+        let read = ScatteredRead(log.reader, offsets: offsets, bound: log.highWatermark)
+        loop.work.run(read) { [self] in
+            let readable = (read.found + read.missing).sorted()
+            if readable.isEmpty { return fail(read.failure?.reason ?? "the records cannot be read") }
+            produce(readable, from: read.batches, to: topic)
+        }
+    }
+
+    @_optimize(none)
+    private func produce(_ offsets: [Int64], from originals: [TaskBatch], to topic: Topic) {
+        var batch = DeadLetterBatch(
+            of: scope, bytesMax: topic.config.log.maxMessageBytes, now: loop.turn.now.timestamp)
+        for offset in offsets {
+            guard let entry = queue.entry(at: offset),
+                batch.add(offset, entry, original: originals.find(offset))
+            else { break }
+        }
+        if batch.offsets.isEmpty { return finish(archiving: []) }
+        if batch.oversizedCount > 0, let count = sizeLine.occurred(at: loop.now) {
+            loop.turn.log(
+                .warning,
+                "A record exceeds max.message.bytes of the dead-letter topic; its dead letter has no copy.",
+                scope.logFields + [("offset", "\(batch.offsets[0])"), ("records", "\(count)")])
+        }
+        let (sent, index) = (batch.offsets, scope.key.partition % Int32(topic.partitions.count))
+        services.deadLetters.produce(batch.finish(), to: topic, partition: index) { [self] problem in
+            if let problem { return fail(problem) }
+            loop.counters.shares.deadLetters += UInt64(sent.count)
+            finish(archiving: sent)
+        }
+    }
+
+    private func finish(archiving offsets: [Int64]) {
+        for offset in offsets { queue.archive(offset) }
+        isBusy = false
+        didFinish()
+    }
+
+    @_optimize(none)
+    private func fail(_ problem: String) {
+        loop.counters.shares.deadLetterErrors += 1
+        if errorLine.occurred(at: loop.now) != nil {
+            loop.turn.log(
+                .warning, "Cannot write dead letters; the failed records wait.",
+                scope.logFields + [
+                    ("dead.letter.topic", queue.rules.deadLetterTopic ?? ""),
+                    ("records", "\(queue.count(.failed))"),
+                    ("reason", problem),
+                ])
+        }
+        pause()
+    }
+
+    /// The partition's periodic check resumes it.
+    private func pause() { (isBusy, pausedUntil) = (false, loop.now.adding(milliseconds: Self.retryMs)) }
+}

@@ -1,0 +1,278 @@
+import CommitLog
+import Loops
+import Partitions
+import Records
+import Requests
+import Shares
+import Vocabulary
+
+/// Feeds one queue from its partition's log, and has the bytes of the records that are ready.
+final class TaskSource {
+    struct Selection {
+        var offsets: [Int64] = []
+        var records: [UInt8] = []
+        /// The response must have no records of other partitions.
+        var isExclusive: Bool = false
+    }
+
+    /// Limits the size of one state write.
+    private static let changedPagesMax: Int = 256
+    private static let rereadCountMax: Int = 2000
+    private static let readAheadBytesMax: Int = 1 << 20
+    private static let retryMs: Int64 = 500
+
+    private let services: ShareServices
+    private let scope: QueueScope
+    private let queue: DeliveryQueue
+    private let didRead: () -> Void
+    /// From the log's sequence. Those before `cursor` were passed, and stay for a while for redeliveries.
+    private var window: [TaskBatch] = []
+    private var cursor: Int = 0
+    private var windowEnd: Int64 = -1
+    private var windowReadsCommitted: Bool = false
+    private var reread: [TaskBatch] = []
+    /// The offsets in `reread` that were not selected yet.
+    private var rereadOffsets: ArraySlice<Int64> = []
+    private var cachedBytes: Int = 0
+    private var isReadingAhead: Bool = false
+    private var isRereading: Bool = false
+    private var pausedUntil: (ahead: Instant?, reread: Instant?) = (nil, nil)
+    private var errorLine: RepeatedLine = RepeatedLine()
+    private var retentionLine: RepeatedLine = RepeatedLine()
+
+    init(
+        _ queue: DeliveryQueue, _ scope: QueueScope, _ services: ShareServices, didRead: @escaping () -> Void
+    ) {
+        (self.queue, self.scope, self.services, self.didRead) = (queue, scope, services, didRead)
+    }
+
+    deinit { services.cache.bytes -= cachedBytes }
+
+    private var loop: LoopEnvironment { services.loop }
+    var isReading: Bool { isReadingAhead || isRereading }
+
+    // MARK: - Selecting
+
+    /// Picks ready records that are in memory, and starts reading others.
+    /// - Parameters:
+    ///   - count: at most so many.
+    ///   - fetch: what the response has room for, and whether it is empty so far.
+    func select(count: Int, for fetch: PendingShareCall.Room, log: LogBounds, mayDelay: Bool) -> Selection {
+        admit(untilReady: count, log: log, mayDelay: mayDelay)
+        var picker = Picker(count: count, room: fetch, rules: queue.rules)
+        // First those that were read on purpose, or lower offsets that keep becoming due could starve them.
+        while let offset = rereadOffsets.first {
+            if let entry = queue.entry(at: offset), entry.state == .ready, offset >= log.start,
+                let found = reread.find(offset), !picker.add(found, deliveries: entry.deliveries)
+            {
+                break
+            }
+            rereadOffsets.removeFirst()
+        }
+        var lacksRecords = false
+        if picker.isEmpty, rereadOffsets.isEmpty {
+            for offset in queue.offsets(.ready, atMost: count) {
+                if offset < log.start {
+                    queue.expire(offset)
+                } else if let found = window.find(offset) ?? reread.find(offset) {
+                    guard picker.add(found, deliveries: queue.entry(at: offset)!.deliveries) else { break }
+                } else {
+                    lacksRecords = true
+                }
+            }
+        }
+        if lacksRecords { startReread(log: log) }
+        readAhead(log: log, demand: count)
+        return picker.finish()
+    }
+
+    /// Moves the queue's position through the window.
+    /// - Parameter mayDelay: false if the coordinator has no memory for scheduled records.
+    private func admit(untilReady count: Int, log: LogBounds, mayDelay: Bool) {
+        if windowReadsCommitted != queue.rules.readsCommitted { dropWindow() }
+        let now = loop.turn.now
+        while cursor < window.count {
+            let batch = window[cursor]
+            let epoch = batch.header.partitionLeaderEpoch
+            for record in batch.records[batch.index(from: queue.position.nextOffset)...] {
+                guard queue.count(.ready) < count, queue.changedPageCount < Self.changedPagesMax else {
+                    return
+                }
+                var dueAt: Int64?
+                if case .at(let time) = record.schedule, time > now.timestamp.milliseconds {
+                    guard mayDelay else { return }
+                    checkRetention(of: record.offset, dueAt: time, batch.header)
+                    dueAt = time
+                }
+                if record.schedule == .malformed { loop.counters.shares.malformedSchedules += 1 }
+                queue.admit(record.offset, leaderEpoch: epoch, dueAt: dueAt, now: now)
+            }
+            queue.skip(to: batch.header.nextOffset, leaderEpoch: epoch)
+            cursor += 1
+        }
+        if windowEnd > queue.position.nextOffset {
+            queue.skip(
+                to: windowEnd, leaderEpoch: log.reader.history.epoch(at: Offset(windowEnd - 1))?.value ?? -1)
+        }
+    }
+
+    /// Warns while there is still time to raise the retention.
+    private func checkRetention(of offset: Int64, dueAt: Int64, _ header: BatchHeader) {
+        guard let config = scope.topicConfig(in: loop)?.log, config.cleanupDelete, config.retentionMs >= 0,
+            dueAt - max(0, header.maxTimestamp) > config.retentionMs
+        else { return }
+        loop.counters.shares.schedulesPastRetention += 1
+        guard let count = retentionLine.occurred(at: loop.now) else { return }
+        loop.turn.log(
+            .warning,
+            "A scheduled record is due after retention.ms and may be deleted first. Raise retention.ms.",
+            scope.logFields + [("offset", "\(offset)"), ("deliver.at", "\(dueAt)"), ("records", "\(count)")])
+    }
+
+    // MARK: - Reading
+
+    /// Reads before the window is used up, so that a fetch's acknowledgements and acquisitions share one state write.
+    private func readAhead(log: LogBounds, demand: Int) {
+        let from = max(windowEnd, queue.position.nextOffset)
+        let bound = queue.rules.readsCommitted ? log.lastStable : log.highWatermark
+        guard !isReadingAhead, from < bound, from - queue.position.nextOffset < 4 * demand,
+            pausedUntil.ahead ?? loop.now <= loop.now,
+            cursor == window.count
+                || !services.cache.isFull
+                    && window[cursor...].reduce(0, { $0 + $1.byteCount }) < Self.readAheadBytesMax
+        else { return }
+        isReadingAhead = true
+        let read = SequentialRead(
+            log.reader, from: from, bound: bound, readsCommitted: queue.rules.readsCommitted)
+        loop.work.run(read) { [self] in
+            isReadingAhead = false
+            if let failure = read.failure { pausedUntil.ahead = report(failure, log.reader) }
+            if read.readsCommitted == queue.rules.readsCommitted,
+                read.offset == max(windowEnd, queue.position.nextOffset)
+            {
+                extendWindow(by: read)
+            }
+            didRead()
+        }
+    }
+
+    private func extendWindow(by read: SequentialRead) {
+        if windowReadsCommitted != read.readsCommitted { dropWindow() }
+        // The last passed batches stay, because they may have ready records, and releases come soon.
+        var (first, keptBytes) = (cursor, 0)
+        while first > 0, keptBytes < Self.readAheadBytesMax / 4 {
+            first -= 1
+            keptBytes += window[first].byteCount
+        }
+        window = window[first...].filter { $0.header.lastOffset < read.offset } + read.batches
+        (cursor, windowEnd) = (min(cursor - first, window.count - read.batches.count), read.end)
+        updateCachedBytes()
+    }
+
+    private func startReread(log: LogBounds) {
+        guard !isRereading, pausedUntil.reread ?? loop.now <= loop.now else { return }
+        let offsets = queue.offsets(.ready, atMost: Self.rereadCountMax).filter { $0 < log.highWatermark }
+        if offsets.isEmpty { return }
+        isRereading = true
+        let read = ScatteredRead(log.reader, offsets: offsets, bound: log.highWatermark)
+        loop.work.run(read) { [self] in
+            isRereading = false
+            if let failure = read.failure, case let until = report(failure, log.reader), read.found.isEmpty {
+                pausedUntil.reread = until
+            }
+            for offset in read.missing { queue.expire(offset) }
+            (reread, rereadOffsets) = (read.batches, read.found[...])
+            updateCachedBytes()
+            didRead()
+        }
+    }
+
+    /// - Returns: when to read again.
+    @_optimize(none)
+    private func report(_ failure: ReadFailure, _ reader: LogReader) -> Instant? {
+        // Retention has overtaken the read.
+        if failure.offset < reader.startOffset.value { return nil }
+        if failure.isCorruption {
+            loop.post(.control(.suspected(scope.partition, from: Offset(failure.offset))))
+        }
+        if scope.isLed, errorLine.occurred(at: loop.now) != nil {
+            loop.turn.log(
+                .warning, "Failed to read records for a share group; retrying.",
+                scope.logFields + [("offset", "\(failure.offset)"), ("reason", failure.reason)])
+        }
+        return loop.now.adding(milliseconds: Self.retryMs)
+    }
+
+    // MARK: - Memory
+
+    /// Frees the batches that were passed, and with `all` also those that were read ahead.
+    func dropCache(all: Bool) {
+        if cachedBytes == 0 { return }
+        (reread, rereadOffsets) = ([], [])
+        window.removeFirst(cursor)
+        cursor = 0
+        if all { dropWindow() } else { updateCachedBytes() }
+    }
+
+    private func dropWindow() {
+        (window, cursor, windowEnd, windowReadsCommitted) = ([], 0, -1, queue.rules.readsCommitted)
+        updateCachedBytes()
+    }
+
+    private func updateCachedBytes() {
+        let bytes = window.reduce(0) { $0 + $1.byteCount } + reread.reduce(0) { $0 + $1.byteCount }
+        services.cache.bytes += bytes - cachedBytes
+        cachedBytes = bytes
+    }
+}
+
+/// Collects the records of one response for one partition, in offset order.
+private struct Picker {
+    private var countMax: Int
+    private var bytesLeft: Int
+    private let room: PendingShareCall.Room
+    private let rules: DeliveryRules
+    private var selection: TaskSource.Selection = TaskSource.Selection()
+    private var batch: TaskBatch?
+    private var indexes: [Int] = []
+
+    init(count: Int, room: PendingShareCall.Room, rules: DeliveryRules) {
+        (countMax, bytesLeft, self.room, self.rules) = (count, room.bytes, room, rules)
+    }
+
+    var isEmpty: Bool { selection.offsets.isEmpty }
+
+    /// - Returns: false if the response cannot take the record.
+    mutating func add(_ found: (batch: TaskBatch, index: Int), deliveries: UInt8) -> Bool {
+        let record = found.batch.records[found.index]
+        let isFirst = isEmpty && room.isEmpty
+        if deliveries > 0,
+            case let size = rules.responseSizeMax(afterDeliveries: Int(deliveries), requested: room.records),
+            size < room.records || Int(deliveries) >= rules.deliveryLimit - 1
+        {
+            // A record that may crash its consumer does not travel with the records of other partitions.
+            guard room.isEmpty, selection.offsets.count < size else { return false }
+            countMax = min(countMax, size)
+            selection.isExclusive = true
+        }
+        guard selection.offsets.count < countMax, isFirst || record.bytes.count <= bytesLeft else {
+            return false
+        }
+        if found.batch !== batch { flush(next: found.batch) }
+        indexes.append(found.index)
+        selection.offsets.append(record.offset)
+        bytesLeft -= record.bytes.count
+        return true
+    }
+
+    private mutating func flush(next: TaskBatch?) {
+        batch?.append(indexes, to: &selection.records)
+        indexes.removeAll(keepingCapacity: true)
+        (batch, bytesLeft) = (next, room.bytes - selection.records.count)
+    }
+
+    mutating func finish() -> TaskSource.Selection {
+        flush(next: nil)
+        return selection
+    }
+}

@@ -1,0 +1,90 @@
+import Loops
+import Metadata
+import Requests
+import Shares
+import Vocabulary
+
+/// The partitions that a member fetches over one connection (KIP-932).
+final class ShareSession {
+    struct Key: Hashable, Comparable {
+        let group: ExactText
+        let member: ExactText
+
+        static func < (a: Key, b: Key) -> Bool { (a.group, a.member) < (b.group, b.member) }
+    }
+
+    static let partitionsMax: Int = 100_000
+
+    let key: Key
+    let member: MemberHash
+    /// The epoch of the next request.
+    private(set) var epoch: Int32 = 1
+    /// The brokers that its requests were forwarded to.
+    var upstreams: Set<BrokerID> = []
+    private var partitions: [TopicIDPartition] = []
+    private var known: Set<TopicIDPartition> = []
+    private(set) var fetchCount: Int = 0
+
+    init(_ key: Key) {
+        self.key = key
+        member = MemberHash(key.member.text)
+    }
+
+    func advanceEpoch() { epoch = epoch == .max ? 1 : epoch + 1 }
+
+    func reset() { (epoch, partitions, known) = (1, [], []) }
+
+    /// - Returns: false, without adding any, if there would be too many.
+    func update(adding added: [TopicIDPartition], removing removed: [TopicIDPartition]) -> Bool {
+        let new = added.filter { !known.contains($0) }
+        guard known.count + new.count <= Self.partitionsMax else { return false }
+        partitions += new.filter { known.insert($0).inserted }
+        if removed.isEmpty { return true }
+        known.subtract(removed)
+        partitions.removeAll { !known.contains($0) }
+        return true
+    }
+
+    /// Starts at another partition each time, so that a backlog in one does not starve the others.
+    func partitionsToFetch() -> [TopicIDPartition] {
+        fetchCount += 1
+        guard partitions.count > 1 else { return partitions }
+        let first = fetchCount % partitions.count
+        return Array(partitions[first...] + partitions[..<first])
+    }
+}
+
+/// The share sessions of one connection. They end with it, as in Kafka.
+///
+/// Kafka finds a session by group and member alone. Behind one address, a member's connections to different broker
+/// ids can end at the same broker, and must not share a session.
+final class ConnectionSessions: ConnectionResource {
+    private var sessions: [ShareSession.Key: ShareSession] = [:]
+    private let metrics: ShareMetrics
+    private let didDisconnect: (ShareSession) -> Void
+
+    init(metrics: ShareMetrics, didDisconnect: @escaping (ShareSession) -> Void) {
+        self.metrics = metrics
+        self.didDisconnect = didDisconnect
+    }
+
+    subscript(key: ShareSession.Key) -> ShareSession? { sessions[key] }
+
+    /// Nil if the broker has too many sessions.
+    func open(_ key: ShareSession.Key, limit: Int) -> ShareSession? {
+        if sessions[key] == nil, metrics.openSession(limit: limit) { sessions[key] = ShareSession(key) }
+        sessions[key]?.reset()
+        return sessions[key]
+    }
+
+    func close(_ key: ShareSession.Key) {
+        if sessions.removeValue(forKey: key) != nil { metrics.closeSession() }
+    }
+
+    func connectionClosed() {
+        for key in sessions.keys.sorted() {
+            didDisconnect(sessions[key]!)
+            close(key)
+        }
+    }
+}

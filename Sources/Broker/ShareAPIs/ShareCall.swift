@@ -1,0 +1,42 @@
+import Loops
+import Metadata
+import Shares
+import Vocabulary
+
+/// The part of a ShareFetch or ShareAcknowledge that concerns one broker's partitions, validated and authorized.
+struct ShareCall: Sendable {
+    struct Fetch: Sendable {
+        var partitions: [TopicIDPartition] = []
+        var recordsMax: Int
+        var bytesMax: Int
+        var bytesMin: Int
+        var deadline: Instant
+    }
+
+    let group: String
+    let member: MemberHash
+    let session: SessionToken
+    var acknowledgements: [(partition: TopicIDPartition, batches: [Acknowledgement])] = []
+    var fetch: Fetch?
+    var opensSession: Bool = false
+    /// The member's other records are released after its acknowledgements.
+    var closesSession: Bool = false
+}
+
+/// What a response says about one partition.
+struct PartitionOutcome: Sendable {
+    var fetchError: ShareError?
+    var acknowledgeError: ShareError?
+    var records: [UInt8] = []
+    var acquired: [(offsets: ClosedRange<Int64>, deliveries: Int16)] = []
+}
+
+typealias ShareOutcome = [TopicIDPartition: PartitionOutcome]
+
+/// From a connection's loop to the loop that has the group's partitions.
+enum SharePartitionsMessage: ShareMessage {
+    case call(ShareCall, LoopCallback<ShareOutcome>)
+    /// The connection has another request, so its fetch must stop waiting.
+    case hurry(SessionToken)
+    case disconnected(group: String, MemberHash, SessionToken)
+}

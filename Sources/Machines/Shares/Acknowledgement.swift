@@ -1,0 +1,37 @@
+package import Vocabulary
+
+/// A member's verdict on a range of records (KIP-932, KIP-1222).
+package struct Acknowledgement: Sendable {
+    package enum Kind: Int8, Sendable {
+        /// The offset has no record.
+        case gap = 0
+        case accept, release, reject, renew
+    }
+
+    package let offsets: ClosedRange<Int64>
+    /// One for all offsets, or one for each.
+    private let kinds: [Kind]
+
+    /// Nil if the batch is malformed.
+    package init?(first: Int64, last: Int64, types: [Int8]) {
+        let kinds = types.compactMap(Kind.init)
+        guard first >= 0, first <= last, last < .max, kinds.count == types.count,
+            kinds.count == 1 || Int64(kinds.count) - 1 == last - first
+        else { return nil }
+        (offsets, self.kinds) = (first...last, kinds)
+    }
+
+    package var renews: Bool { kinds.contains(.renew) }
+
+    func kind(at offset: Int64) -> Kind { kinds[kinds.count == 1 ? 0 : Int(offset - offsets.lowerBound)] }
+}
+
+package struct ShareError: Error, Equatable, Sendable {
+    package let code: ErrorCode
+    package let message: String?
+
+    package init(_ code: ErrorCode, _ message: String? = nil) {
+        self.code = code
+        self.message = message
+    }
+}

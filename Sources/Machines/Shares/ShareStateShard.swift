@@ -1,0 +1,248 @@
+package import Coordinators
+import HashTreeCollections
+package import Messages
+package import Metadata
+package import Vocabulary
+package import Wire
+
+/// The queues of the share groups whose ids map to one partition of `__share_group_state`.
+///
+/// One partition leader at a time may write a queue. Reading it raises its state epoch, which fences the previous
+/// writer, and so does a reset.
+package final class ShareStateShard: CoordinatorMachine {
+    private static let sweepIntervalMs: Int64 = 60_000
+    private static let slotsMax: Int32 = 1 << 26
+
+    package var image: ClusterImage
+    package var memoryBytesMax: Int = .max
+    package private(set) var nextDeadline: Instant?
+    private let memory: MemoryShare
+    private var groups: [ExactText: [TopicIDPartition: StoredQueue]] = [:]
+    private var records: [CoordinatorRecord] = []
+    private var now: Moment
+    private var random: SeededGenerator
+
+    package init(_ memory: CoordinatorMemory, image: ClusterImage, now: Moment, seed: UInt64) {
+        self.memory = MemoryShare(of: memory)
+        self.image = image
+        self.now = now
+        random = SeededGenerator(seed: seed)
+    }
+
+    // MARK: - CoordinatorMachine
+
+    package func turn(to now: Moment) { self.now = now }
+
+    package func takeRecords() -> [CoordinatorRecord] {
+        defer { records.removeAll(keepingCapacity: records.count < 1000) }
+        return records
+    }
+
+    package func replay(_ record: CoordinatorRecord) throws(WireError) {
+        let bytes = record.key.span.bytes
+        var at = 0
+        switch try readInt16(bytes, &at, "type") {
+        case ShareQueueKey.recordType:
+            let key = try ShareQueueKey(bytes, &at, version: 0)
+            makeQueue(key.groupId, key.topicId, key.partition).replay(try record.decodedValue())
+        case SharePageKey.recordType:
+            let key = try SharePageKey(bytes, &at, version: 0)
+            let value: SharePageValue? = try record.decodedValue()
+            guard (0..<Self.slotsMax).contains(key.slot),
+                value.map({ Self.isValid($0.number, $0.entries) }) ?? true
+            else { throw WireError(.unexpectedValue(Int(key.slot)), at: 0, "page") }
+            makeQueue(key.groupId, key.topicId, key.partition).replay(value, slot: key.slot)
+        case let type: throw WireError(.unexpectedValue(Int(type)), at: 0, "type")
+        }
+    }
+
+    private static func isValid(_ number: Int64, _ entries: [UInt8]) -> Bool {
+        PageFormat.isValid(number: number) && (try? PageFormat.decode(entries) { _ in }) != nil
+    }
+
+    /// Nothing writes this topic in a transaction.
+    package func replayEnd(of producerID: Int64, isCommit: Bool) {}
+
+    package func prepare() -> Bool {
+        for group in groups.keys.sorted() {
+            for (partition, queue) in queues(of: group.text) {
+                records += queue.finishReplay()
+                if queue.header == nil { forget(group.text, partition) }
+            }
+        }
+        return false
+    }
+
+    package func wake() { nextDeadline = now.instant.adding(milliseconds: Self.sweepIntervalMs) }
+    package func excuseDelay() {}
+
+    /// Drops the queues of deleted topics.
+    package func advance() {
+        for group in groups.keys.sorted() {
+            for (partition, queue) in queues(of: group.text) where image.topic(partition.topic) == nil {
+                // Otherwise this broker has not seen the topic's creation yet.
+                if let header = queue.header, header.metadataOffset <= image.lastOffset.value {
+                    delete(group.text, partition)
+                }
+            }
+        }
+        wake()
+    }
+
+    // MARK: - Requests of partition leaders
+
+    /// The first read takes the queue over. Pages that exceed `bytesLeft` are left for a read from the cursor.
+    package func read(_ request: ReadShareStateRequest.Queue, bytesLeft: inout Int)
+        -> ReadShareStateResponse.QueueResult
+    {
+        var result = ReadShareStateResponse.QueueResult()
+        func failure(_ error: ErrorCode) -> ReadShareStateResponse.QueueResult {
+            result.errorCode = error.rawValue
+            return result
+        }
+        guard let queue = queue(request.groupId, request.topicId, request.partition),
+            var header = queue.header
+        else { return failure(.groupIdNotFound) }
+        if request.cursor < 0 {
+            let current = image.partition(request.topicId, request.partition)?.leaderEpoch.value ?? 0
+            guard request.leaderEpoch >= current else { return failure(.fencedLeaderEpoch) }
+            (header.stateEpoch, header.sequence) = (header.stateEpoch &+ 1, 0)
+            queue.write([], header: header, to: &records)
+        } else if request.stateEpoch != header.stateEpoch {
+            return failure(.fencedStateEpoch)
+        }
+        (result.stateEpoch, result.nextOffset) = (header.stateEpoch, header.nextOffset)
+        result.lastLeaderEpoch = header.lastLeaderEpoch
+        (result.deadCount, result.expiredCount) = (header.deadCount, header.expiredCount)
+        for slot in queue.slots.indices.dropFirst(max(0, Int(request.cursor))) {
+            guard let stored = queue.slots[slot] else { continue }
+            guard bytesLeft > 0 else {
+                result.cursor = Int32(slot)
+                break
+            }
+            var page = ReadShareStateResponse.Page()
+            (page.number, page.entries) = (stored.number, stored.entries)
+            result.pages.append(page)
+            bytesLeft -= stored.entries.count + 16
+        }
+        return result
+    }
+
+    /// A write without changes only confirms that the sender still owns the queue.
+    package func write(_ request: WriteShareStateRequest.Queue) -> ErrorCode {
+        guard let queue = queue(request.groupId, request.topicId, request.partition), let old = queue.header
+        else { return .fencedStateEpoch }
+        // A lower sequence is a delayed request, which its sender has given up on and repeated.
+        guard
+            request.stateEpoch == old.stateEpoch && request.sequence > old.sequence
+        else { return .fencedStateEpoch }
+        guard request.nextOffset >= -1, request.pages.allSatisfy({ Self.isValid($0.number, $0.entries) })
+        else {
+            return .invalidRequest
+        }
+        var header = old
+        (header.nextOffset, header.lastLeaderEpoch) = (request.nextOffset, request.lastLeaderEpoch)
+        (header.deadCount, header.expiredCount) = (request.deadCount, request.expiredCount)
+        // The repetition of a write has all its changes, so an empty one has nothing to fence.
+        if request.pages.isEmpty, header.encoded(version: 0) == old.encoded(version: 0) { return .none }
+        header.sequence = request.sequence
+        let pages = request.pages.map { StoredPage(number: $0.number, entries: $0.entries) }
+        queue.write(pages, header: header, to: &records)
+        return .none
+    }
+
+    /// Leaders then stop indexing scheduled records. Writes still succeed, because they also free memory.
+    package var isMemoryFull: Bool { memory.total.bytes >= memoryBytesMax }
+
+    // MARK: - Requests of the group coordinator
+
+    /// Creates the missing queues of the named topics, resets some, and deletes others.
+    package func alter(_ request: AlterShareStateRequest) -> AlterShareStateResponse {
+        var response = AlterShareStateResponse()
+        let group = request.groupId
+        let existing = queues(of: group).map(\.key)
+        let knownTopics = Set(existing.map(\.topic))
+        if let error = check(request) {
+            response.errorCode = error.rawValue
+            return response
+        }
+        for topic in request.topics {
+            for index in 0..<topic.partitionCount where queue(group, topic.topicId, index) == nil {
+                // With `latest`, the group would miss what was written to an added partition before it noticed.
+                reset(group, topic.topicId, index, to: knownTopics.contains(topic.topicId) ? 0 : -1)
+            }
+            for change in topic.resets {
+                reset(group, topic.topicId, change.partition, to: change.startOffset)
+            }
+        }
+        let deleted = request.deletesGroup ? knownTopics : knownTopics.intersection(request.deletedTopics)
+        for partition in existing where deleted.contains(partition.topic) { delete(group, partition) }
+        response.deletedTopics = deleted.sorted()
+        return response
+    }
+
+    private func check(_ request: AlterShareStateRequest) -> ErrorCode? {
+        for topic in request.topics {
+            // This broker's metadata may be older than the sender's.
+            guard let known = image.topic(topic.topicId), topic.partitionCount <= known.partitionCount else {
+                return .coordinatorNotAvailable
+            }
+            guard topic.partitionCount > 0,
+                topic.resets.allSatisfy({
+                    (0..<topic.partitionCount).contains($0.partition) && $0.startOffset >= 0
+                })
+            else { return .invalidRequest }
+            if isMemoryFull, queue(request.groupId, topic.topicId, topic.partitionCount - 1) == nil {
+                return .coordinatorNotAvailable
+            }
+        }
+        return nil
+    }
+
+    private func reset(_ group: String, _ topic: TopicID, _ index: Int32, to offset: Int64) {
+        var header = ShareQueueValue()
+        // Random, because they must also differ from those of a deleted queue with this key.
+        header.generation = Int32(truncatingIfNeeded: random.next())
+        header.stateEpoch = Int32(truncatingIfNeeded: random.next())
+        (header.metadataOffset, header.nextOffset) = (image.lastOffset.value, offset)
+        makeQueue(group, topic, index).reset(to: header, &records)
+    }
+
+    private func delete(_ group: String, _ partition: TopicIDPartition) {
+        groups[group]?[partition]?.reset(to: nil, &records)
+        forget(group, partition)
+    }
+
+    // MARK: - Queues
+
+    package func snapshots(of group: String) -> [QueueSnapshot] {
+        queues(of: group).compactMap { partition, queue in
+            guard let header = queue.header, image.topic(partition.topic) != nil else { return nil }
+            return QueueSnapshot(group: group, partition: partition, header: header, slots: queue.slots)
+        }
+    }
+
+    package var groupIDs: [String] { groups.keys.sorted().map(\.text) }
+
+    private func queues(of group: String) -> [(key: TopicIDPartition, value: StoredQueue)] {
+        (groups[group] ?? [:]).sorted { $0.key < $1.key }
+    }
+
+    private func queue(_ group: String, _ topic: TopicID, _ index: Int32) -> StoredQueue? {
+        groups[group]?[TopicIDPartition(topic: topic, partition: index)]
+    }
+
+    private func makeQueue(_ group: String, _ topic: TopicID, _ index: Int32) -> StoredQueue {
+        if let known = queue(group, topic, index) { return known }
+        var key = ShareQueueKey()
+        (key.groupId, key.topicId, key.partition) = (group, topic, index)
+        let queue = StoredQueue(key, memory: memory)
+        groups[group, default: [:]][TopicIDPartition(topic: topic, partition: index)] = queue
+        return queue
+    }
+
+    private func forget(_ group: String, _ partition: TopicIDPartition) {
+        groups[group]?[partition] = nil
+        if groups[group]?.isEmpty == true { groups[group] = nil }
+    }
+}

@@ -1,0 +1,190 @@
+import HeapModule
+
+/// The entries of one queue by offset, with indexes of those that are ready, failed, due later and not yet stored.
+struct TaskTable {
+    private struct Due: Comparable {
+        let time: Int64
+        let page: Int64
+
+        static func < (a: Due, b: Due) -> Bool { (a.time, a.page) < (b.time, b.page) }
+    }
+
+    /// Sorted by number. None is empty.
+    private var pages: [TaskPage] = []
+    /// Most calls are about the same page as the one before.
+    private var recent: TaskPage?
+    /// A superset of the pages that have entries in that state.
+    private var readyPages: PageSet = PageSet()
+    private var failedPages: PageSet = PageSet()
+    private var dueTimes: Heap<Due> = Heap()
+    private var dirty: Set<Int64> = []
+    private var lastDirty: Int64 = -1
+    private var counts: [Int] = [0, 0, 0, 0]
+
+    func count(_ state: TaskEntry.State) -> Int { counts[Int(state.rawValue)] }
+    var dirtyCount: Int { dirty.count }
+    var firstOffset: Int64? { pages.first?.firstOffset }
+    /// No delayed entry is due earlier.
+    var nextDueTime: Int64? { dueTimes.min?.time }
+
+    // MARK: - Entries
+
+    subscript(offset: Int64) -> TaskEntry? {
+        mutating get { page(offset >> TaskPage.shift)?[offset] }
+        set {
+            store(newValue, at: offset)
+            markDirty(offset >> TaskPage.shift)
+        }
+    }
+
+    /// Changes an entry without causing a write.
+    mutating func store(_ entry: TaskEntry?, at offset: Int64) {
+        let number = offset >> TaskPage.shift
+        let page = page(number) ?? insertPage(number)
+        if let old = page[offset] { counts[Int(old.state.rawValue)] -= 1 }
+        page[offset] = entry
+        guard let entry else {
+            if page.isEmpty { (recent, _) = (nil, pages.remove(at: position(of: number))) }
+            return
+        }
+        counts[Int(entry.state.rawValue)] += 1
+        switch entry.state {
+        case .ready: readyPages.insert(number)
+        case .failed: failedPages.insert(number)
+        case .delayed: index(page, dueAt: entry.time)
+        case .acquired: break
+        }
+    }
+
+    private mutating func page(_ number: Int64) -> TaskPage? {
+        if let recent, recent.number == number { return recent }
+        let index = position(of: number)
+        guard index < pages.count, pages[index].number == number else { return nil }
+        recent = pages[index]
+        return recent
+    }
+
+    private mutating func insertPage(_ number: Int64) -> TaskPage {
+        let (page, index) = (TaskPage(number: number), position(of: number))
+        if index > 0 { pages[index - 1].shrink() }
+        pages.insert(page, at: index)
+        recent = page
+        return page
+    }
+
+    /// The index of the first page from `number` on.
+    private func position(of number: Int64) -> Int {
+        var (low, high) = (0, pages.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if pages[middle].number < number { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    /// The entries in `range`, from at most `pagesMax` pages.
+    /// - Returns: also the offset up to which that is all of them.
+    func entries(in range: Range<Int64>, pagesMax: Int) -> (found: [(Int64, TaskEntry)], end: Int64) {
+        var found: [(Int64, TaskEntry)] = []
+        for (visited, page) in pages[position(of: range.lowerBound >> TaskPage.shift)...].enumerated() {
+            let start = page.number << TaskPage.shift
+            if start >= range.upperBound { break }
+            if visited == pagesMax { return (found, start) }
+            page.forEach { if range.contains($0) { found.append(($0, $1)) } }
+        }
+        return (found, range.upperBound)
+    }
+
+    // MARK: - Indexes
+
+    /// The lowest offsets that are ready, or failed.
+    mutating func offsets(_ state: TaskEntry.State, atMost countMax: Int) -> [Int64] {
+        let wanted = min(countMax, count(state))
+        var found: [Int64] = []
+        var kept: [Int64] = []
+        while found.count < wanted,
+            let number = state == .ready ? readyPages.popFirst() : failedPages.popFirst()
+        {
+            let before = found.count
+            page(number)?.forEach { if $1.state == state, found.count < wanted { found.append($0) } }
+            if found.count > before { kept.append(number) }
+        }
+        for number in kept { state == .ready ? readyPages.insert(number) : failedPages.insert(number) }
+        return found
+    }
+
+    private mutating func index(_ page: TaskPage, dueAt time: Int64) {
+        guard time < page.indexedDueTime else { return }
+        page.indexedDueTime = time
+        dueTimes.insert(Due(time: time, page: page.number))
+        // Superseded items would otherwise stay until their time, which may be years away.
+        if dueTimes.count > 2 * pages.count + 64 {
+            let current = pages.filter { $0.indexedDueTime != .max }
+            dueTimes = Heap(current.map { Due(time: $0.indexedDueTime, page: $0.number) })
+        }
+    }
+
+    /// Makes delayed entries ready. To keep a call short, it visits a limited number of pages.
+    mutating func promote(dueBy now: Int64, pagesMax: Int) {
+        for _ in 0..<pagesMax {
+            guard let due = dueTimes.min, due.time <= now else { return }
+            dueTimes.removeMin()
+            guard let page = page(due.page), page.indexedDueTime == due.time else { continue }
+            var next = Int64.max
+            page.forEach { offset, entry in
+                guard entry.state == .delayed else { return }
+                guard entry.time <= now else { return next = min(next, entry.time) }
+                store(TaskEntry(time: entry.time, deliveries: entry.deliveries, state: .ready), at: offset)
+            }
+            page.indexedDueTime = .max
+            index(page, dueAt: next)
+        }
+    }
+
+    // MARK: - Changes
+
+    mutating func markDirty(_ number: Int64) {
+        if number != lastDirty { dirty.insert(number) }
+        lastDirty = number
+    }
+
+    /// - Returns: the changed pages in order. One without entries has no bytes.
+    mutating func takeDirty(member: (UInt32) -> MemberHash) -> [StoredPage] {
+        let numbers = dirty.sorted()
+        (dirty, lastDirty) = ([], -1)
+        return numbers.map { number in
+            StoredPage(
+                number: number, entries: page(number).map { PageFormat.encode($0, member: member) } ?? [])
+        }
+    }
+}
+
+/// Page numbers, lowest first.
+private struct PageSet {
+    private var heap: Heap<Int64> = Heap()
+    private var members: Set<Int64> = []
+    private var last: Int64 = -1
+
+    mutating func insert(_ number: Int64) {
+        if number != last, members.insert(number).inserted { heap.insert(number) }
+        last = number
+    }
+
+    mutating func popFirst() -> Int64? {
+        guard let number = heap.popMin() else { return nil }
+        members.remove(number)
+        last = -1
+        return number
+    }
+}
+
+package struct StoredPage: Equatable, Sendable {
+    package let number: Int64
+    /// In `PageFormat`.
+    package let entries: [UInt8]
+
+    package init(number: Int64, entries: [UInt8]) {
+        self.number = number
+        self.entries = entries
+    }
+}

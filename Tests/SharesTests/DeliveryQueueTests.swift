@@ -1,0 +1,129 @@
+import Coordinators
+import Messages
+import Metadata
+import Testing
+import Vocabulary
+
+@testable import Shares
+
+private func moment(_ milliseconds: Int64) -> Moment {
+    Moment(
+        instant: Instant(nanoseconds: milliseconds * 1_000_000),
+        timestamp: Timestamp(milliseconds: milliseconds))
+}
+
+struct DeliveryQueueTests {
+    private let alice = MemberHash("alice")
+    private let bob = MemberHash("bob")
+    private let session = SessionToken(loop: 0, connection: 1)
+
+    private func makeQueue(records: Int64, _ configure: (inout DeliveryRules) -> Void = { _ in })
+        -> DeliveryQueue
+    {
+        var rules = DeliveryRules()
+        configure(&rules)
+        let queue = DeliveryQueue(QueuePosition(), rules: rules)
+        for offset in 0..<records { queue.admit(offset, leaderEpoch: 0, dueAt: nil, now: moment(0)) }
+        return queue
+    }
+
+    private func acknowledge(
+        _ queue: DeliveryQueue, _ offsets: ClosedRange<Int64>, _ kind: Acknowledgement.Kind,
+        by member: MemberHash,
+        at time: Int64
+    ) throws {
+        let batch = Acknowledgement(
+            first: offsets.lowerBound, last: offsets.upperBound, types: [kind.rawValue])!
+        try queue.acknowledge([batch], from: member, session, now: moment(time))
+    }
+
+    @Test func `a renewal extends the lock of its records only`() throws {
+        let queue = makeQueue(records: 2)
+        _ = queue.acquire([0, 1], for: alice, session, now: moment(0))
+        try acknowledge(queue, 1...1, .renew, by: alice, at: 20_000)
+        queue.advance(to: moment(30_000))
+        #expect(queue.offsets(.ready, atMost: 9) == [0])
+        try acknowledge(queue, 1...1, .accept, by: alice, at: 49_999)
+        #expect(queue.entry(at: 1) == nil)
+    }
+
+    @Test func `an acknowledgement that includes another member's record changes nothing`() {
+        let queue = makeQueue(records: 2)
+        _ = queue.acquire([0], for: alice, session, now: moment(0))
+        _ = queue.acquire([1], for: bob, session, now: moment(0))
+        #expect(throws: ShareError.self) { try acknowledge(queue, 0...1, .accept, by: alice, at: 1) }
+        #expect(queue.count(.acquired) == 2)
+    }
+
+    @Test func `a closed connection spares the locks from the member's new one`() {
+        let queue = makeQueue(records: 2)
+        _ = queue.acquire([0], for: alice, session, now: moment(0))
+        _ = queue.acquire([1], for: alice, SessionToken(loop: 0, connection: 2), now: moment(0))
+        queue.releaseAll(of: alice, in: session, now: moment(1))
+        #expect(queue.offsets(.ready, atMost: 9) == [0])
+    }
+
+    @Test func `retention expires waiting and unread records but not held ones`() throws {
+        let queue = makeQueue(records: 3)
+        _ = queue.acquire([0], for: alice, session, now: moment(0))
+        queue.followLogStart(10)
+        #expect(queue.position.expiredCount == 9 && queue.position.nextOffset == 10)
+        try acknowledge(queue, 0...0, .accept, by: alice, at: 1)
+    }
+
+    @Test func `a truncation drops the entries of lost records`() {
+        let queue = makeQueue(records: 100)
+        _ = queue.acquire([70], for: alice, session, now: moment(0))
+        queue.truncate(to: 2, leaderEpoch: 0)
+        #expect(queue.offsets(.ready, atMost: 99) == [0, 1] && queue.count(.acquired) == 0)
+        #expect(queue.position.nextOffset == 2)
+    }
+
+    /// Each failover rebuilds the queue from the last record of every key, as compaction leaves them.
+    @Test(arguments: 1...10 as ClosedRange<UInt64>)
+    func `every task is accepted once and never early or while held across failovers`(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        var queue = makeQueue(records: 0) { ($0.lockMs, $0.deliveryLimit, $0.backoffMs) = (50, 200, 5) }
+        let stored = StoredQueue(ShareQueueKey(), memory: MemoryShare(of: CoordinatorMemory()))
+        var compacted: [[UInt8]: CoordinatorRecord] = [:]
+        var (notBefore, accepted): ([Int64], Set<Int64>) = ([], [])
+        for time in Int64(0)..<1000 {
+            let now = moment(time)
+            for _ in 0..<(time < 300 ? 2 : 0) {
+                notBefore.append(random.next() % 3 == 0 ? time + Int64(random.next() % 200) : 0)
+                queue.admit(Int64(notBefore.count - 1), leaderEpoch: 0, dueAt: notBefore.last, now: now)
+            }
+            queue.advance(to: now)
+            let offsets = queue.offsets(.ready, atMost: 8)
+            if !offsets.isEmpty { _ = queue.acquire(offsets, for: alice, session, now: now) }
+            for offset in offsets {
+                try #require(time >= notBefore[Int(offset)] && !accepted.contains(offset))
+                let choice = time < 600 ? random.next() % 4 : 3
+                notBefore[Int(offset)] = time + (choice == 0 ? 50 : 5)
+                if choice > 0 {
+                    try acknowledge(
+                        queue, offset...offset, choice == 1 ? .release : .accept, by: alice, at: time)
+                }
+                if choice > 1 { accepted.insert(offset) }
+            }
+            var records: [CoordinatorRecord] = []
+            stored.write(queue.takeChanges(), header: ShareQueueValue(), to: &records)
+            for record in records.dropLast() { compacted[record.key] = record }
+            guard random.next() % 40 == 0 else { continue }
+            queue = DeliveryQueue(queue.position, rules: queue.rules)
+            for record in compacted.values {
+                guard let page: SharePageValue = try record.decodedValue() else { continue }
+                try queue.load(StoredPage(number: page.number, entries: page.entries), now: now)
+            }
+        }
+        #expect(accepted.count == 600)
+        #expect(compacted.values.allSatisfy { $0.value == nil })
+    }
+
+    @Test func `durations follow ISO 8601`() {
+        #expect(ShareOffsetReset("by_duration:P1DT2H3M4.5S") == .byDuration(milliseconds: 93_784_500))
+        for text in ["P", "PT", "P1H", "PT-1S", "PT1M1H", "1H"] {
+            #expect(ShareOffsetReset("by_duration:" + text) == nil)
+        }
+    }
+}
