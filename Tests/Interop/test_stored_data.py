@@ -74,6 +74,9 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
         Producer(cluster.client_config({"transactional.id": "stored"})).init_transactions(30)
     check(cluster, manifest)
 
+    # The registration of a stopped controller from that release would block the next level.
+    for number in manifest.get("controllers", []):
+        assert "is unregistered" in cluster.tool("cluster", "unregister", number)
     cluster.finalize()
     cluster.crash()
     cluster.start().wait_in_sync()
@@ -84,9 +87,6 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
         consumer = share_consumer(cluster.client_config(), "workers", "tasks")
         assert {task.value().decode(): task.delivery_count() for task in drain(consumer, len(tasks))} == tasks
         consumer.close()
-
-    for number in manifest.get("controllers", []):
-        assert "is unregistered" in cluster.tool("cluster", "unregister", number)
 
     # A transaction that was still open would hide this record.
     topic = "transactions" if "transactions" in manifest["records"] else "records"
