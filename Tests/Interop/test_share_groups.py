@@ -176,6 +176,18 @@ def test_a_scheduled_task_that_is_deleted_first_is_reported(queue):
     assert logged(queue.server, "had not finished", queue.name)
 
 
+def test_tasks_that_are_deleted_while_the_workers_are_away_are_reported(queue):
+    assert not poll(queue.consumer(), 1.5)
+    queue.consumers.pop().close()
+    queue.server.restart()
+    queue.put(b"lost", b"kept")
+    admin = AdminClient(queue.config)
+    for future in admin.delete_records([TopicPartition(queue.name, 0, 1)]).values():
+        future.result()
+    assert values(drain(queue.consumer(), 1)) == [b"kept"]
+    eventually(lambda: logged(queue.server, "had not finished", queue.name), what="the warning")
+
+
 def test_read_committed_skips_aborted_tasks_and_waits_for_open_ones(queue):
     queue.set("share.isolation.level=read_committed")
     producer = Producer(queue.config | {"transactional.id": queue.name})

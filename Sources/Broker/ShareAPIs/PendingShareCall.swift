@@ -38,6 +38,7 @@ final class PendingShareCall {
     private var byteCount: Int = 0
     /// While it visits its partitions, records from one do not end the fetch.
     private var isStarting: Bool = true
+    private var lackedBytesAt: Instant?
     private var fetchTimer: LoopTimers.Timer?
     private var commitTimer: LoopTimers.Timer?
 
@@ -65,7 +66,11 @@ final class PendingShareCall {
         guard let bytesMin = call.fetch?.bytesMin, bytesMin > 1, !isOverdue, recordCount == 0 else {
             return true
         }
-        return partitions.reduce(0) { $0 + min(bytesMin, $1.availableBytes) } >= bytesMin
+        // Each of its partitions asks, so a shortfall is computed once per call of the loop.
+        if lackedBytesAt == loop.now { return false }
+        if partitions.reduce(0, { $0 + min(bytesMin, $1.availableBytes) }) >= bytesMin { return true }
+        lackedBytesAt = loop.now
+        return false
     }
 
     func hasRecords(from partition: SharePartition) -> Bool {

@@ -163,8 +163,7 @@ final class SharePartition {
         serve()
     }
 
-    /// - Parameter session: nil if the member has closed its session itself.
-    func release(_ member: MemberHash, in session: SessionToken?) {
+    func release(_ member: MemberHash, in session: SessionToken) {
         guard let active else {
             return afterLoad.append((nil, { [unowned self] in release(member, in: session) }))
         }

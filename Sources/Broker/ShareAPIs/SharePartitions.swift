@@ -79,7 +79,7 @@ package final class SharePartitions: PartitionObserver {
             }
         }
         if call.closesSession {
-            for partition in partitions(of: call.group) { partition.release(call.member, in: nil) }
+            for partition in partitions(of: call.group) { partition.release(call.member, in: call.session) }
         }
         var fetched: [SharePartition] = []
         for key in call.fetch?.partitions ?? [] {

@@ -3,6 +3,9 @@ package import Wire
 
 /// How far a share group has read a partition, and what it has given up on.
 package struct QueuePosition: Equatable, Sendable {
+    /// The `lastLeaderEpoch` of a position that an operator has set, and no leader has seen yet.
+    package static let epochAfterReset: Int32 = -2
+
     /// Each record below either has an entry or is finished. -1 until `share.auto.offset.reset` is applied.
     package var nextOffset: Int64 = -1
     /// The leader epoch of the record before `nextOffset`, which reveals a truncation of the log.
@@ -257,9 +260,9 @@ package final class DeliveryQueue {
         }
     }
 
-    /// - Parameter session: spares the locks that the member has taken on another connection. Nil: spares none.
-    package func releaseAll(of member: MemberHash, in session: SessionToken?, now: Moment) {
-        let ids = locks.ids { $0.member == member && (session == nil || $0.session ?? session == session) }
+    /// - Parameter session: spares the locks that the member has taken on another connection.
+    package func releaseAll(of member: MemberHash, in session: SessionToken, now: Moment) {
+        let ids = locks.ids { $0.member == member && $0.session ?? session == session }
         for id in ids { events.released += endLock(id, now: now) }
     }
 

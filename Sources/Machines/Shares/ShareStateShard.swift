@@ -11,6 +11,8 @@ package import Wire
 /// writer, and so does a reset.
 package final class ShareStateShard: CoordinatorMachine {
     private static let sweepIntervalMs: Int64 = 60_000
+    /// So that sums over partitions cannot overflow.
+    private static let countMax: Int64 = 1 << 42
     private static let slotsMax: Int32 = 1 << 26
 
     package var image: ClusterImage
@@ -105,7 +107,10 @@ package final class ShareStateShard: CoordinatorMachine {
         else { return failure(.groupIdNotFound) }
         if request.cursor < 0 {
             let current = image.partition(request.topicId, request.partition)?.leaderEpoch.value ?? 0
-            guard request.leaderEpoch >= current else { return failure(.fencedLeaderEpoch) }
+            // This broker's metadata may be stale too. A leader that lacks the last records would rewind the queue.
+            guard request.leaderEpoch >= max(current, header.lastLeaderEpoch) else {
+                return failure(.fencedLeaderEpoch)
+            }
             (header.stateEpoch, header.sequence) = (header.stateEpoch &+ 1, 0)
             queue.write([], header: header, to: &records)
         } else if request.stateEpoch != header.stateEpoch {
@@ -142,7 +147,8 @@ package final class ShareStateShard: CoordinatorMachine {
         }
         var header = old
         (header.nextOffset, header.lastLeaderEpoch) = (request.nextOffset, request.lastLeaderEpoch)
-        (header.deadCount, header.expiredCount) = (request.deadCount, request.expiredCount)
+        header.deadCount = min(max(0, request.deadCount), Self.countMax)
+        header.expiredCount = min(max(0, request.expiredCount), Self.countMax)
         // The repetition of a write has all its changes, so an empty one has nothing to fence.
         if request.pages.isEmpty, header.encoded(version: 0) == old.encoded(version: 0) { return .none }
         header.sequence = request.sequence
@@ -172,7 +178,7 @@ package final class ShareStateShard: CoordinatorMachine {
                 reset(group, topic.topicId, index, to: knownTopics.contains(topic.topicId) ? 0 : -1)
             }
             for change in topic.resets {
-                reset(group, topic.topicId, change.partition, to: change.startOffset)
+                reset(group, topic.topicId, change.partition, to: change.startOffset, isRequested: true)
             }
         }
         let deleted = request.deletesGroup ? knownTopics : knownTopics.intersection(request.deletedTopics)
@@ -199,8 +205,11 @@ package final class ShareStateShard: CoordinatorMachine {
         return nil
     }
 
-    private func reset(_ group: String, _ topic: TopicID, _ index: Int32, to offset: Int64) {
+    private func reset(
+        _ group: String, _ topic: TopicID, _ index: Int32, to offset: Int64, isRequested: Bool = false
+    ) {
         var header = ShareQueueValue()
+        if isRequested { header.lastLeaderEpoch = QueuePosition.epochAfterReset }
         // Random, because they must also differ from those of a deleted queue with this key.
         header.generation = Int32(truncatingIfNeeded: random.next())
         header.stateEpoch = Int32(truncatingIfNeeded: random.next())

@@ -87,9 +87,10 @@ final class TaskSource {
     }
 
     /// Moves the queue's position through the window.
-    /// - Parameter mayDelay: false if the coordinator has no memory for scheduled records.
+    /// - Parameter mayDelay: false if the coordinator has no memory for more scheduled or failed records.
     private func admit(untilReady count: Int, log: LogBounds, mayDelay: Bool) {
         if windowReadsCommitted != queue.rules.readsCommitted { dropWindow() }
+        if !mayDelay, queue.count(.failed) > queue.rules.lockedRecordsMax { return }
         let now = loop.turn.now
         while cursor < window.count {
             let batch = window[cursor]

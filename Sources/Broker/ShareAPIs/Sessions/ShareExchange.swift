@@ -97,7 +97,10 @@ final class ShareExchange: DelayedRequest {
         }
         (self.completion, pendingCount) = (completion, parts.count + 1)
         for broker in parts.keys.sorted() {
-            let part = parts[broker]!
+            var part = parts[broker]!
+            // A partition that is named twice has an error, so none of its acknowledgements may apply.
+            part.parsed.removeAll { outcome[$0.partition]?.acknowledgeError != nil }
+            part.encoded = part.encoded.filter { outcome[$0.key]?.acknowledgeError == nil }
             guard broker == loop.nodeID else {
                 forward(part, to: broker, epoch: closes ? -1 : opens ? 0 : 1)
                 continue

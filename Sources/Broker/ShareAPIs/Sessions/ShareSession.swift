@@ -23,7 +23,7 @@ final class ShareSession {
     var upstreams: Set<BrokerID> = []
     private var partitions: [TopicIDPartition] = []
     private var known: Set<TopicIDPartition> = []
-    private(set) var fetchCount: Int = 0
+    private var fetchCount: Int = 0
 
     init(_ key: Key) {
         self.key = key
@@ -32,7 +32,8 @@ final class ShareSession {
 
     func advanceEpoch() { epoch = epoch == .max ? 1 : epoch + 1 }
 
-    func reset() { (epoch, partitions, known) = (1, [], []) }
+    /// Also restarts the rotation. Added to that of a forwarding broker, it would skip every other partition.
+    func reset() { (epoch, partitions, known, fetchCount) = (1, [], [], 0) }
 
     /// - Returns: false, without adding any, if there would be too many.
     func update(adding added: [TopicIDPartition], removing removed: [TopicIDPartition]) -> Bool {

@@ -72,7 +72,7 @@ final class QueueLoad {
         {
             end = min(end, max(common.offset.value, log.start))
         }
-        if position.lastLeaderEpoch < 0 {
+        if position.lastLeaderEpoch == QueuePosition.epochAfterReset {
             // A reset to an offset that the log no longer has loses no task.
             queue.skip(to: max(end, log.start), leaderEpoch: log.epoch(before: max(end, log.start)))
         }
