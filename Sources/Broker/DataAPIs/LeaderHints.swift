@@ -1,36 +1,7 @@
-import HashTreeCollections
 import Loops
 import Metadata
 import Requests
 import Vocabulary
-
-/// Tells clients whose metadata are old who leads a partition, with the error, so that they need not ask (KIP-951).
-///
-/// One for each answer: it gathers the leaders' addresses, which stand at the answer's end.
-struct LeaderHints {
-    private var nodes: [BrokerID: ClusterView.Node]?
-    private(set) var named: [ClusterView.Node] = []
-
-    /// - Parameter view: made only where there is such an error.
-    /// - Returns: nil when the error says nothing about the leader, or nobody leads, or clients cannot reach who does.
-    mutating func leader(
-        of topic: TopicID, _ index: Int32, for error: ErrorCode, in view: @autoclosure () -> ClusterView
-    ) -> (id: BrokerID, epoch: LeaderEpoch)? {
-        guard error == .notLeaderOrFollower || error == .fencedLeaderEpoch else { return nil }
-        let view = view()
-        guard let state = view.image.partition(topic, index), state.leader != .none,
-            state.leader != view.config.nodeID || error == .fencedLeaderEpoch
-        else {
-            return nil
-        }
-        if nodes == nil {
-            nodes = Dictionary(uniqueKeysWithValues: view.nodes(includingFenced: false).map { ($0.id, $0) })
-        }
-        guard let node = nodes![state.leader] else { return nil }
-        if !named.contains(where: { $0.id == node.id }) { named.append(node) }
-        return (state.leader, state.leaderEpoch)
-    }
-}
 
 extension FrameWriter {
     /// A tagged field of a partition's: its leader now.

@@ -45,6 +45,7 @@ package final class ShareMetrics: Sendable {
     /// Of the share coordinator's shards.
     package let memory: CoordinatorMemory = CoordinatorMemory()
     private let sessions: Atomic<Int> = Atomic(0)
+    private let sessionPartitions: Atomic<Int> = Atomic(0)
     private let gauges: Mutex<[Int: [QueueGauges]]> = Mutex([:])
 
     package var sessionCount: Int { sessions.load(ordering: .relaxed) }
@@ -57,6 +58,18 @@ package final class ShareMetrics: Sendable {
     }
 
     package func closeSession() { sessions.subtract(1, ordering: .relaxed) }
+
+    /// Counts the partitions of all sessions.
+    /// - Returns: false, without counting them, if the limit would be exceeded.
+    package func addSessionPartitions(_ count: Int, limit: Int) -> Bool {
+        if sessionPartitions.add(count, ordering: .relaxed).newValue <= limit { return true }
+        removeSessionPartitions(count)
+        return false
+    }
+
+    package func removeSessionPartitions(_ count: Int) {
+        sessionPartitions.subtract(count, ordering: .relaxed)
+    }
 
     package func publish(_ queues: [QueueGauges], ofLoop index: Int) {
         gauges.withLock { $0[index] = queues }

@@ -76,12 +76,13 @@ package final class ShareFetchHandler: AnyBrokerHandler {
     }
 }
 
-/// Names the leaders of the partitions that have moved, for one response (KIP-951).
+/// `LeaderHints` in the encoding of the share APIs.
 struct CurrentLeaders {
-    private(set) var nodes: [ClusterView.Node] = []
+    private var hints: LeaderHints = LeaderHints()
     private let loop: LoopEnvironment
     private let context: RequestContext
-    private lazy var reachable: [ClusterView.Node] = loop.view(for: context).nodes(includingFenced: false)
+
+    var nodes: [ClusterView.Node] { hints.named }
 
     init(loop: LoopEnvironment, context: RequestContext) {
         self.loop = loop
@@ -96,11 +97,9 @@ struct CurrentLeaders {
             outcome.fetchError?.code == .notLeaderOrFollower
                 || outcome.acknowledgeError?.code == .notLeaderOrFollower
         else { return (0, 0) }
-        guard let state = loop.topology.image.partition(key.topic, key.partition),
-            state.leader != loop.nodeID,
-            let node = reachable.first(where: { $0.id == state.leader })
-        else { return (-1, -1) }
-        if !nodes.contains(where: { $0.id == node.id }) { nodes.append(node) }
-        return (node.id.value, state.leaderEpoch.value)
+        let (loop, context) = (loop, context)
+        let leader = hints.leader(
+            of: key.topic, key.partition, for: .notLeaderOrFollower, in: loop.view(for: context))
+        return (leader?.id.value ?? -1, leader?.epoch.value ?? -1)
     }
 }

@@ -113,17 +113,14 @@ package final class ShareRequests {
             session = known
         }
         if epoch == -1 { sessions.close(key) }
-        guard isFetch else { return session }
+        guard isFetch, epoch != -1 else { return session }
         let added = request.topics.flatMap { topic in
             topic.partitions.map { TopicIDPartition(topic: topic.topicId, partition: $0.partitionIndex) }
         }
         let removed = request.forgottenTopicsData.flatMap { topic in
             topic.partitions.map { TopicIDPartition(topic: topic.topicId, partition: $0) }
         }
-        guard session.update(adding: added, removing: removed) else {
-            throw ShareError(
-                .invalidRequest, "A share session has at most \(ShareSession.partitionsMax) partitions.")
-        }
+        try session.update(adding: added, removing: removed)
         return session
     }
 

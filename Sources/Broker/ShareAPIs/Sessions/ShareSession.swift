@@ -13,7 +13,9 @@ final class ShareSession {
         static func < (a: Key, b: Key) -> Bool { (a.group, a.member) < (b.group, b.member) }
     }
 
-    static let partitionsMax: Int = 100_000
+    private static let partitionsMax: Int = 100_000
+    /// In all sessions of a broker. Each takes about 60 bytes.
+    private static let brokerPartitionsMax: Int = 2_000_000
 
     let key: Key
     let member: MemberHash
@@ -24,26 +26,37 @@ final class ShareSession {
     private var partitions: [TopicIDPartition] = []
     private var known: Set<TopicIDPartition> = []
     private var fetchCount: Int = 0
+    private let metrics: ShareMetrics
 
-    init(_ key: Key) {
-        self.key = key
+    init(_ key: Key, metrics: ShareMetrics) {
+        (self.key, self.metrics) = (key, metrics)
         member = MemberHash(key.member.text)
     }
 
     func advanceEpoch() { epoch = epoch == .max ? 1 : epoch + 1 }
 
     /// Also restarts the rotation. Added to that of a forwarding broker, it would skip every other partition.
-    func reset() { (epoch, partitions, known, fetchCount) = (1, [], [], 0) }
+    func reset() {
+        metrics.removeSessionPartitions(known.count)
+        (epoch, partitions, known, fetchCount) = (1, [], [], 0)
+    }
 
-    /// - Returns: false, without adding any, if there would be too many.
-    func update(adding added: [TopicIDPartition], removing removed: [TopicIDPartition]) -> Bool {
-        let new = added.filter { !known.contains($0) }
-        guard known.count + new.count <= Self.partitionsMax else { return false }
-        partitions += new.filter { known.insert($0).inserted }
-        if removed.isEmpty { return true }
+    /// Adds none if there would be too many.
+    func update(adding added: [TopicIDPartition], removing removed: [TopicIDPartition]) throws(ShareError) {
+        let new = Set(added.lazy.filter { [known] in !known.contains($0) })
+        guard known.count + new.count <= Self.partitionsMax else {
+            throw ShareError(.invalidRequest, "A share session has at most \(Self.partitionsMax) partitions.")
+        }
+        guard new.isEmpty || metrics.addSessionPartitions(new.count, limit: Self.brokerPartitionsMax) else {
+            throw ShareError(
+                .shareSessionLimitReached,
+                "A broker's share sessions have at most \(Self.brokerPartitionsMax) partitions in all.")
+        }
+        partitions += added.filter { known.insert($0).inserted }
+        if removed.isEmpty { return }
         known.subtract(removed)
+        metrics.removeSessionPartitions(partitions.count - known.count)
         partitions.removeAll { !known.contains($0) }
-        return true
     }
 
     /// Starts at another partition each time, so that a backlog in one does not starve the others.
@@ -73,13 +86,17 @@ final class ConnectionSessions: ConnectionResource {
 
     /// Nil if the broker has too many sessions.
     func open(_ key: ShareSession.Key, limit: Int) -> ShareSession? {
-        if sessions[key] == nil, metrics.openSession(limit: limit) { sessions[key] = ShareSession(key) }
+        if sessions[key] == nil, metrics.openSession(limit: limit) {
+            sessions[key] = ShareSession(key, metrics: metrics)
+        }
         sessions[key]?.reset()
         return sessions[key]
     }
 
     func close(_ key: ShareSession.Key) {
-        if sessions.removeValue(forKey: key) != nil { metrics.closeSession() }
+        guard let session = sessions.removeValue(forKey: key) else { return }
+        session.reset()
+        metrics.closeSession()
     }
 
     func connectionClosed() {
