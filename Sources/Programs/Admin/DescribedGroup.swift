@@ -2,7 +2,7 @@ package import Messages
 package import Vocabulary
 import Wire
 
-/// A group of either protocol, as its coordinator describes it.
+/// A group of any type, as its coordinator describes it.
 package struct DescribedGroup {
     package struct Member {
         package let id: String
@@ -30,6 +30,18 @@ package struct DescribedGroup {
             Member(
                 id: member.memberId, instance: member.instanceId, client: member.clientId,
                 host: member.clientHost,
+                partitions: member.assignment.topicPartitions.flatMap { topic in
+                    topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) }
+                })
+        }
+    }
+
+    package init(_ group: ShareGroupDescribeResponse.DescribedGroup) {
+        (name, type, state) = (group.groupId, "share", group.groupState)
+        (assignor, epoch, rebalances) = (group.assignorName, group.groupEpoch, [])
+        members = group.members.map { member in
+            Member(
+                id: member.memberId, instance: nil, client: member.clientId, host: member.clientHost,
                 partitions: member.assignment.topicPartitions.flatMap { topic in
                     topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) }
                 })

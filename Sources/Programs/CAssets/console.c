@@ -64,6 +64,9 @@ static const unsigned char pages_group_dialogs_js[] = {
 static const unsigned char pages_group_js[] = {
 #embed "console/pages/group.js"
 };
+static const unsigned char pages_queues_js[] = {
+#embed "console/pages/queues.js"
+};
 static const unsigned char pages_groups_js[] = {
 #embed "console/pages/groups.js"
 };
@@ -160,6 +163,7 @@ static const nt_asset assets[] = {
     ASSET("pages/group-dialogs.js", pages_group_dialogs_js),
     ASSET("pages/group.js", pages_group_js),
     ASSET("pages/groups.js", pages_groups_js),
+    ASSET("pages/queues.js", pages_queues_js),
     ASSET("pages/login.js", pages_login_js),
     ASSET("pages/operations.js", pages_operations_js),
     ASSET("pages/overview.js", pages_overview_js),

@@ -61,7 +61,9 @@ struct GroupViews {
     }
 
     func members() throws -> JSON {
-        call.page(try named().group.members, key: \.id, searching: { "\($0.id) \($0.client) \($0.host)" })
+        let shareGroup = queries.hasCoordinators ? try queries.describeShareGroups([queries.id]) : [:]
+        let group = try (try? shareGroup[queries.id.exact]?.get()) ?? named().group
+        return call.page(group.members, key: \.id, searching: { "\($0.id) \($0.client) \($0.host)" })
             .json { member in
                 let assignment = Dictionary(grouping: member.partitions, by: \.topic).sorted {
                     $0.key < $1.key

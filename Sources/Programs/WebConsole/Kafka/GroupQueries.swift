@@ -45,6 +45,18 @@ struct GroupQueries {
         return found
     }
 
+    func describeShareGroups(_ ids: [String]) throws -> [ExactText: Result<DescribedGroup, APIError>] {
+        if ids.isEmpty || !call.image.supportsShareGroups { return [:] }
+        var request = ShareGroupDescribeRequest()
+        request.groupIds = ids
+        return try call.kafka.callWithRetries(request).groups.reduce(into: [:]) { found, group in
+            found[group.groupId.exact] =
+                group.errorCode == 0
+                ? .success(DescribedGroup(group))
+                : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
+        }
+    }
+
     func committedOffsets(of ids: [String]) throws -> [ExactText: Result<[TopicPartition: Int64], APIError>] {
         if ids.isEmpty { return [:] }
         var request = OffsetFetchRequest()

@@ -52,7 +52,11 @@ function offsetList(id) {
   });
 }
 
-function memberList(id) {
+/**
+ * @param {string} id
+ * @returns {import("../lib/dom.js").Content}
+ */
+export function memberList(id) {
   return pagedList({
     label: "Members",
     url: groupUrl(id, "/members"),

@@ -20,7 +20,11 @@ export function groupState({ state }) {
   return state === null ? muted(UNKNOWN) : badge(words(state), STATE_TONES[words(state)] ?? "warning");
 }
 
-function topicLinks({ topics }) {
+/**
+ * @param {{topics: string[]}} group
+ * @returns {Content}
+ */
+export function topicLinks({ topics }) {
   if (!topics.length) return muted(UNKNOWN);
   const links = topics.slice(0, MAX_TOPICS).map((topic, index) => [index > 0 && ", ", topicLink(topic)]);
   return h("span.plain-links", null, links, topics.length > MAX_TOPICS && muted(` and ${count(topics.length - MAX_TOPICS)} more`));
@@ -37,7 +41,7 @@ export function groupList(topic) {
     params: { topic },
     search: "Filter groups",
     columns: [
-      ["Group", ({ id }) => h("a", { href: href(["groups", id, "offsets"]) }, name(id))],
+      ["Group", ({ id, type }) => h("a", { href: href(type === "share" ? ["queues", id, "partitions"] : ["groups", id, "offsets"]) }, name(id))],
       ["State", groupState],
       ["Protocol", (group) => name(group.type && words(group.type))],
       ["Topics", topicLinks],

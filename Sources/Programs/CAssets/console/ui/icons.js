@@ -11,6 +11,7 @@ const PATHS = {
   brokers: "M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.01M4.5 11.25h.01",
   topics: "M8 2l6 3-6 3-6-3zM2 8l6 3 6-3M2 11l6 3 6-3",
   groups: `${circle(6, 5, 2.5)}M1.5 13.5c0-5 9-5 9 0M11 2.8a2.5 2.5 0 0 1 0 4.4M12.5 10c1.3.6 2 1.8 2 3.5`,
+  queues: "M2 4l1.25 1.25L5.5 3M8 4.25h6M2.5 8.25h3M8 8.25h6M2.5 12.25h3M8 12.25h6",
   transactions: "M2.5 5h11L11 2.5M13.5 11h-11L5 13.5",
   reassignments: "M2 4h2.5c3.5 0 3 8 6.5 8h3M2 12h2.5C8 12 7.5 4 11 4h3M12 2l2 2-2 2M12 10l2 2-2 2",
   znodes: "M2 2h5v3H2zM9.5 6.5H14v3H9.5zM9.5 11.5H14v3H9.5zM4.5 5v8h5M4.5 8h5",

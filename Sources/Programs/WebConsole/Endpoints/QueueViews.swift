@@ -1,0 +1,92 @@
+import Admin
+import Client
+import ClientRuntime
+import Messages
+import Metadata
+import Platform
+import Vocabulary
+
+/// Share groups and their task counts.
+struct QueueViews {
+    private typealias Details = (group: DescribedGroup, partitions: [QueuePartition])
+
+    private let call: APICall
+    private let queries: GroupQueries
+
+    init(_ call: APICall) { (self.call, queries) = (call, GroupQueries(call: call)) }
+
+    private var mayHaveQueues: Bool { queries.hasCoordinators && call.image.supportsShareGroups }
+
+    func list() throws -> JSON {
+        var listed: [ListGroupsResponse.ListedGroup] = []
+        if mayHaveQueues {
+            var request = ListGroupsRequest()
+            request.typesFilter = ["share"]
+            let response = try call.kafka.callWithRetries(request)
+            try APIError.check(response.errorCode, about: "groups")
+            listed = response.groups
+        }
+        let page = call.page(listed, key: \.groupId)
+        let details = try details(of: page.items.map(\.groupId))
+        return page.json {
+            Self.summary($0.groupId, state: $0.groupState, try? details[$0.groupId.exact]?.get())
+        }
+    }
+
+    func describe() throws -> JSON {
+        let details = try named()
+        return Self.summary(details.group.name, state: details.group.state, details)
+    }
+
+    func partitions() throws -> JSON {
+        call.page(
+            try named().partitions, key: { "\($0.place.topic) \(sortKey($0.place.partition))" },
+            searching: \.place.topic
+        ).json { partition in
+            let head: JSON = [
+                "topic": .string(partition.place.topic), "partition": .of(partition.place.partition),
+                "startOffset": .of(partition.startOffset), "endOffset": .of(partition.endOffset),
+            ]
+            return head.adding(Self.json(partition.counts))
+        }
+    }
+
+    private func named() throws -> Details {
+        guard mayHaveQueues, let result = try details(of: [queries.id])[queries.id.exact] else {
+            throw APIError(.groupIdNotFound, about: "group \(queries.id)")
+        }
+        return try result.get()
+    }
+
+    private func details(of ids: [String]) throws -> [ExactText: Result<Details, APIError>] {
+        let groups = try queries.describeShareGroups(ids)
+        let described = ids.filter { (try? groups[$0.exact]?.get()) != nil }
+        let offsets =
+            described.isEmpty
+            ? [] : try call.kafka.callWithRetries(QueuePartition.request(for: described)).groups
+        let byID = Dictionary(offsets.map { ($0.groupId.exact, $0) }) { first, _ in first }
+        return groups.mapValues { result in
+            result.flatMap { group in
+                guard let found = byID[group.name.exact], found.errorCode == 0 else {
+                    let code =
+                        byID[group.name.exact].map { ErrorCode.of($0.errorCode) } ?? .coordinatorNotAvailable
+                    return .failure(APIError(code, about: "group \(group.name)"))
+                }
+                return .success((group, QueuePartition.all(in: found)))
+            }
+        }
+    }
+
+    private static func summary(_ id: String, state: String, _ details: Details?) -> JSON {
+        let topics = Set((details?.partitions ?? []).map(\.place.topic)).sorted()
+        let head: JSON = [
+            "id": .string(id), "state": .string(state), "members": .of(details?.group.members.count),
+            "topics": .array(topics.map(JSON.string)),
+        ]
+        return head.adding(json(details.flatMap { QueueCounts.sum(of: $0.partitions) }))
+    }
+
+    private static func json(_ counts: QueueCounts?) -> JSON {
+        .object(QueueCounts.named(counts, at: SystemClock.timestamp()).map { ($0, .of($1)) })
+    }
+}
