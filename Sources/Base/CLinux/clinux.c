@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/sendfile.h>
@@ -401,6 +402,55 @@ int nt_spawn(const char *path, const char *const *arguments, int output, int err
     if (dup2(empty, 0) < 0 || dup2(output, 1) < 0 || dup2(error, 2) < 0) _exit(127);
     execv(path, (char *const *)arguments);
     _exit(127);
+}
+
+// A file rather than a pipe, so that a program which does not read its input blocks nobody.
+static int memory_file(const char *bytes, size_t count) {
+    int file = memfd_create("task", MFD_CLOEXEC);
+    for (size_t done = 0; file >= 0 && done < count;) {
+        ssize_t written = pwrite(file, bytes + done, count - done, (off_t)done);
+        if (written < 0 && errno != EINTR) {
+            closing(file);
+            return -1;
+        }
+        if (written > 0) done += (size_t)written;
+    }
+    return file;
+}
+
+int nt_spawn_with_input(const char *path, const char *const *arguments, const char *const *environment, const void *input, size_t count) {
+    int file = memory_file(input, count);
+    if (file < 0) return -1;
+    // The child reports a failed exec through this pipe. A successful one closes it.
+    int report[2];
+    if (pipe2(report, O_CLOEXEC) < 0) {
+        closing(file);
+        return -1;
+    }
+    pid_t parent = getpid();
+    pid_t pid = fork();
+    if (pid == 0) {
+        setpgid(0, 0);
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        if (getppid() != parent) _exit(127);
+        sigset_t none;
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        signal(SIGPIPE, SIG_DFL);
+        // execvpe runs a script without a #! line in the shell.
+        if ((file == 0 ? fcntl(0, F_SETFD, 0) : dup2(file, 0)) >= 0) execvpe(path, (char *const *)arguments, (char *const *)environment);
+        int cause = errno;
+        _exit(write(report[1], &cause, sizeof cause) < 0 ? 126 : 127);
+    }
+    int cause = pid < 0 ? errno : 0;
+    close(file);
+    close(report[1]);
+    while (pid > 0 && read(report[0], &cause, sizeof cause) < 0 && errno == EINTR) continue;
+    close(report[0]);
+    if (cause == 0) return pid;
+    if (pid > 0) waitpid(pid, NULL, 0);
+    errno = cause;
+    return -1;
 }
 
 int nt_process_descriptor(int pid) { return (int)syscall(434 /* pidfd_open, the same on every architecture */, pid, 0); }

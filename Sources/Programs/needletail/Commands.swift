@@ -10,7 +10,7 @@ enum Commands {
             name: "Client",
             subcommands: [
                 TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self,
-                TransactionCommand.self, ZnodeCommand.self, ProfileCommand.self,
+                QueueCommand.self, TransactionCommand.self, ZnodeCommand.self, ProfileCommand.self,
             ]),
         CommandGroup(
             name: "Security",

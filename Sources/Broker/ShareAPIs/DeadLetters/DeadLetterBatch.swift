@@ -51,6 +51,8 @@ struct DeadLetterBatch {
             ("topic", scope.partition.id.topic), ("partition", "\(scope.key.partition)"),
             ("offset", "\(offset)"),
             ("group", scope.group), ("delivery.count", "\(entry.deliveries)"), ("message", message),
+            // Not in KIP-1191. It tells whether the offset still refers to the same topic.
+            ("topic.id", "\(scope.key.topic)"),
         ]
         return fields.map { (Self.headerPrefix + $0.utf8, Array($1.utf8)) }
     }

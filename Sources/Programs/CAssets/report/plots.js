@@ -141,6 +141,9 @@ function latencyMeaning(subjects) {
   const meanings = subjects.map(({ typical: run }) => {
     if (isZnode(run)) return "from request to response";
     if (run.kind === "consume") return "per Fetch request";
+    if (run.kind === "queue") {
+      return run.options?.delaySeconds ? "from a task's due time to its delivery" : "from a task's delivery to its confirmed accept";
+    }
     const start = run.options?.rate ? "a record's scheduled send time" : "sending a record";
     const end = run.kind === "end-to-end" ? "its delivery to a consumer"
       : run.acknowledged === false ? "sending it" : "its acknowledgement";

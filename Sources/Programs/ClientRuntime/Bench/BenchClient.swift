@@ -15,15 +15,17 @@ package protocol ProducingLoad: AnyObject, ClientMachine {
     func receive(_ frame: RawSpan, on link: LinkID, at now: Instant) -> [LinkEffect]
 }
 
-/// One client of a bench: a producer or a consumer, so that one driver runs both.
+/// One client of a bench: a producer, a consumer or a queue worker, so that one driver runs all.
 package enum BenchClient: ClientMachine {
     case producer(any ProducingLoad)
     case consumer(ConsumeLoad)
+    case worker(QueueLoad)
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         switch self {
         case .producer(let load): load.step(event, at: now)
         case .consumer(let load): load.step(event, at: now)
+        case .worker(let load): load.step(event, at: now)
         }
     }
 
@@ -31,6 +33,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.receive(frame, on: link, at: now)
         case .consumer(let load): load.receive(frame, on: link, at: now)
+        case .worker(let load): load.receive(frame, on: link, at: now)
         }
     }
 
@@ -39,6 +42,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.isReady
         case .consumer(let load): load.isReady
+        case .worker(let load): load.client.isAssigned || load.isDone
         }
     }
 
@@ -47,6 +51,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.isDone
         case .consumer(let load): load.isDone
+        case .worker(let load): load.isDone
         }
     }
 
@@ -54,6 +59,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.unreachable
         case .consumer(let load): load.cluster.unreachable
+        case .worker(let load): load.client.cluster.unreachable
         }
     }
 
@@ -61,6 +67,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.authenticationFailure
         case .consumer(let load): load.cluster.authenticationFailure
+        case .worker(let load): load.client.cluster.authenticationFailure
         }
     }
 
@@ -68,6 +75,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.tally
         case .consumer(let load): load.tally
+        case .worker(let load): load.tally
         }
     }
 
@@ -75,6 +83,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.start(at: now, records: records)
         case .consumer(let load): load.start()
+        case .worker(let load): load.start(at: now)
         }
     }
 
@@ -83,6 +92,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.measure(from: now, interval: interval)
         case .consumer(let load): load.measure(from: now, interval: interval)
+        case .worker(let load): load.measure(interval: interval)
         }
     }
 
@@ -91,6 +101,7 @@ package enum BenchClient: ClientMachine {
         switch self {
         case .producer(let load): load.stop(at: now)
         case .consumer(let load): load.stop()
+        case .worker(let load): load.stop()
         }
     }
 }

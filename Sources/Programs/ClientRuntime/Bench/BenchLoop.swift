@@ -2,7 +2,7 @@ import Client
 package import TLS
 package import Vocabulary
 
-/// The event loop of a produce, consume or end-to-end benchmark.
+/// The event loop of a produce, consume, end-to-end or queue benchmark.
 package struct BenchLoop {
     package let driver: SocketDriver<BenchClient>
     package let timeline = BenchTimeline(latencyKinds: 1)
@@ -69,7 +69,10 @@ package struct BenchLoop {
                 if case .producer(let load) = $1 { $0 + load.tally.records } else { $0 }
             }
             let isSent = clients.allSatisfy { if case .producer(let load) = $0 { load.isDone } else { true } }
-            return isSent && (!isEndToEnd || total().records >= sent)
+            let hasLeft = clients.allSatisfy {
+                if case .worker(let load) = $0 { load.client.isClosed } else { true }
+            }
+            return isSent && hasLeft && (!isEndToEnd || total().records >= sent)
         }
         while !isHome(), now() < limit { driver.turn(until: limit) }
     }

@@ -15,9 +15,10 @@ private struct Place: Hashable { let machine: Int; let link: LinkID }
 package final class SocketDriver<Machine: ClientMachine> {
     package private(set) var machines: [Machine]
     /// Someone wants the program to stop.
-    package private(set) var isInterrupted = false
+    package var isInterrupted: Bool { interruptCount > 0 }
+    package private(set) var interruptCount = 0
     /// Descriptors of the owner that became readable in the last turn.
-    private(set) var readable: Set<Int32> = []
+    package private(set) var readable: Set<Int32> = []
 
     /// Whether a connection waits for DNS.
     package var isResolving: Bool { resolver.nextDue != nil }
@@ -62,12 +63,12 @@ package final class SocketDriver<Machine: ClientMachine> {
 
     /// Has the descriptor reported in `readable`. Files are always readable, which epoll would not say.
     /// - Returns: false when it need not be waited for.
-    func watch(_ fd: Int32) -> Bool { nt_epoll_add(epoll, fd, NT_READABLE, UInt64(fd)) == 0 }
+    package func watch(_ fd: Int32) -> Bool { nt_epoll_add(epoll, fd, NT_READABLE, UInt64(fd)) == 0 }
 
     /// Ends the wait in `turn` when the other driver has input, so that one thread can run both.
     package func wake(for other: SocketDriver) { _ = watch(other.epoll) }
 
-    func unwatch(_ fd: Int32) { nt_epoll_remove(epoll, fd) }
+    package func unwatch(_ fd: Int32) { nt_epoll_remove(epoll, fd) }
 
     /// Uses one machine, and lets it act on what was put in.
     package func with<R>(_ index: Int, _ body: (inout Machine, Instant) -> R) -> R {
@@ -111,7 +112,7 @@ package final class SocketDriver<Machine: ClientMachine> {
         if event.data < 1 << 32 {
             let fd = Int32(event.data)
             if fd == signals {
-                while nt_signal_next(signals) > 0 { isInterrupted = true }
+                while nt_signal_next(signals) > 0 { interruptCount += 1 }
             } else {
                 readable.insert(fd)
             }

@@ -1,6 +1,6 @@
-import Client
+package import Client
 import Records
-import Vocabulary
+package import Vocabulary
 
 /// How `consume` prints a record: one of the named forms, or a template in kcat's manner.
 package struct RecordFormat: Sendable {
@@ -17,7 +17,7 @@ package struct RecordFormat: Sendable {
         _ record: FetchedChunk.Record, of place: TopicPartition, _ payload: RawSpan, _ out: inout Output
     ) {
         switch form {
-        case .json: out.append(line: json(record, place, payload))
+        case .json: out.append(line: Self.json(record, place, payload))
         case .pieces(let pieces):
             for piece in pieces { write(piece, record, place, payload, &out) }
         }
@@ -54,7 +54,7 @@ package struct RecordFormat: Sendable {
         payload.extracting(range).withUnsafeBytes { out.append(payload: $0) }
     }
 
-    private func headers(_ record: FetchedChunk.Record, _ payload: RawSpan) -> [(
+    private static func headers(_ record: FetchedChunk.Record, _ payload: RawSpan) -> [(
         key: [UInt8], value: [UInt8]?
     )] {
         guard record.view.headerCount > 0 else { return [] }
@@ -66,12 +66,12 @@ package struct RecordFormat: Sendable {
         return pairs
     }
 
-    private func bytes(_ range: Range<Int>, _ payload: RawSpan) -> [UInt8] {
+    private static func bytes(_ range: Range<Int>, _ payload: RawSpan) -> [UInt8] {
         payload.extracting(range).withUnsafeBytes { Array($0) }
     }
 
     /// Keys and values that are no UTF-8 come as `keyBase64` and `valueBase64`.
-    private func json(_ record: FetchedChunk.Record, _ place: TopicPartition, _ payload: RawSpan) -> JSON {
+    package static func json(_ record: FetchedChunk.Record, _ place: TopicPartition, _ payload: RawSpan) -> JSON {
         var pairs: [(String, JSON)] = [
             ("topic", .string(place.topic)), ("partition", .int(Int64(place.partition))),
             ("offset", .int(record.offset.value)), ("timestamp", .int(record.timestamp.milliseconds)),

@@ -18,12 +18,13 @@ struct BenchCommand: ParsableCommand {
               needletail bench produce --create-topic --batch-bytes 256KiB
               needletail bench consume --topic bench --duration 10s --broker-pid 4711
               needletail bench end-to-end --create-topic --rate 10k --json result.json
+              needletail bench queue --create-topic --workers 16
               needletail bench znode create --clients 16 --duration 10s
               needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
               needletail bench report before.json after.json --report report.html
               needletail bench disk /var/lib/needletail
             """,
-        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
+        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchQueue.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
 }
 
 struct BenchProduce: ParsableCommand {

@@ -108,7 +108,7 @@ final class BenchRun {
         ownAfter = ProcessSample(pid: getpid())
         measured = loop.total()
         for index in clients.indices {
-            guard case .producer = clients[index] else { continue }
+            if case .consumer = clients[index] { continue }
             driver.with(index) { client, _ in client.stop(at: end) }
         }
     }
@@ -129,7 +129,7 @@ final class BenchRun {
 
     /// What is in flight still counts for latency and errors: at most ten seconds long.
     private func comeHome() throws {
-        let limit = now().adding(milliseconds: isInterrupted ? 0 : 10_000)
+        let limit = now().adding(milliseconds: !isInterrupted ? 10_000 : kind == "queue" ? 2_000 : 0)
         loop.drain(until: limit)
         final = loop.total()
         timeline.finish(seconds: seconds, records: measured.records, bytes: measured.bytes, failed: final.failedRecords)

@@ -14,6 +14,7 @@ final class AdminSession {
     /// While set, a failed TLS handshake or authentication fails only the calls to that broker.
     private var toleratesRefusals = false
     private let check: TargetCheck
+    private var needsCheck = true
     /// While set, the owner handles outages: a call that gets no response within this time throws a retriable
     /// `ClientError` and prints nothing. An interrupt throws `Interrupted` once, so that the owner can still clean up.
     var outageTimeoutMs: Int64?
@@ -35,6 +36,14 @@ final class AdminSession {
     var usesControllers: Bool { driver.machines[0].cluster.settings.usesControllers }
     var view: ClusterView { driver.machines[0].cluster.view }
 
+    var isInterrupted: Bool { driver.isInterrupted }
+
+    /// For a request whose impact depends on its purpose.
+    func allow(_ impact: Impact) throws { try check.allow(impact) }
+
+    /// For requests that change only what the command itself owns.
+    func waiveConfirmation() { needsCheck = false }
+
     /// Waits for a Metadata answer that was asked for after this call, so that the controller and leaders are known.
     /// - Parameter topics: nil asks for all.
     @discardableResult
@@ -53,7 +62,7 @@ final class AdminSession {
     func call<Request: RequestMessage>(
         _ request: Request, to target: Cluster.Target = .controller, versionMin: Int16 = 0, versionMax: Int16 = .max, lowering: MessageCall<Request>.Lowering? = nil
     ) throws -> Request.Response {
-        try check.allow(Impact(request))
+        if needsCheck { try check.allow(Impact(request)) }
         if driver.machines[0].cluster.viewAge == 0 { try refresh() }
         let token = driver.with(0) { client, now in
             client.ask(MessageCall(request, versionMin: versionMin, versionMax: versionMax, lowering: lowering), of: target, at: now)

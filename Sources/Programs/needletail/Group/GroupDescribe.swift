@@ -26,7 +26,7 @@ struct GroupDescribe: ParsableCommand {
         for name in names {
             guard let group = try session.describe(name, history: history) else {
                 failed = true
-                complain("error: \(groupProblem(name, .groupIdNotFound, nil))")
+                complain("error: \(try session.shareGroupProblem(name, instead: "describe") ?? groupProblem(name, .groupIdNotFound, nil))")
                 continue
             }
             let lags = try session.lag(of: try session.committed(name), topics: group.topicsRead)

@@ -42,10 +42,11 @@ struct GroupLag: ParsableCommand {
     func run() throws {
         let session = try GroupSession(connection)
         while true {
-            let groups = names.isEmpty ? try session.list().map(\.id) : names
+            let groups = names.isEmpty ? try session.list().filter { $0.type != "share" }.map(\.id) : names
             // What its members read counts, too: a group that has committed nothing yet may never get to it.
             let lags = try groups.map { ($0, try session.lag(of: try session.committed($0), topics: try session.describe($0)?.topicsRead ?? [])) }
             let idle = names.isEmpty ? [] : lags.filter(\.1.isEmpty).map(\.0)
+            for name in idle { try session.refuseShareGroup(name, instead: "describe") }
             let known = Set(idle.isEmpty ? [] : try session.list().map(\.id.exact))
             if let unknown = idle.first(where: { !known.contains($0.exact) }) {
                 throw Failure.failed(groupProblem(unknown, .groupIdNotFound, nil))

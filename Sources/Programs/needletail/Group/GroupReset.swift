@@ -33,6 +33,7 @@ struct GroupReset: ParsableCommand {
     func run() throws {
         let groups = try GroupSession(connection)
         let committed = try groups.committed(name)
+        if committed.isEmpty { try groups.refuseShareGroup(name, instead: "reset") }
         let lookup = OffsetLookup(groups.session)
         let places = try lookup.partitions(of: topic.isEmpty ? try topics(with: committed, groups.session) : topic, numbers: partition)
         if places.isEmpty { throw Failure.failed("group \(name) has no committed offsets; check its name, or specify --topic") }

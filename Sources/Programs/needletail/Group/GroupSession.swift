@@ -35,6 +35,20 @@ final class GroupSession: CoordinatorSession {
         return found.sorted { $0.id.exact < $1.id.exact }
     }
 
+    /// Nil unless the name is a share group's, which has no committed offsets.
+    func shareGroupProblem(_ name: String, instead subcommand: String) throws -> String? {
+        var request = ShareGroupDescribeRequest()
+        request.groupIds = [name]
+        // Older brokers lack the API.
+        let response = session.callIfReachable(request, to: .broker(try coordinator(of: name)), versionMax: 1)
+        guard response?.groups.first?.errorCode == 0 else { return nil }
+        return "group \(name) is a share group; use 'needletail queue \(subcommand) \(Escape.shellWord(name))'"
+    }
+
+    func refuseShareGroup(_ name: String, instead subcommand: String) throws {
+        if let problem = try shareGroupProblem(name, instead: subcommand) { throw Failure.failed(problem) }
+    }
+
     func delete(_ group: String) throws -> ErrorCode {
         var request = DeleteGroupsRequest()
         request.groupsNames = [group]

@@ -24,7 +24,7 @@ enum Impact: Comparable {
             self = request.validateOnly ? .readOnly : mayDeleteRecords ? .destructive : .change
         case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
             is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,
-            is RenewDelegationTokenRequest:
+            is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest:
             self = .change
         default: self = .readOnly
         }

@@ -19,9 +19,10 @@ struct ComparePlan {
 
     init(_ scenario: BenchScenario, sides: [CompareSide]) throws {
         self.scenario = scenario
-        guard ["produce", "consume", "end-to-end", "znode"].contains(scenario.command.first ?? "") else {
+        guard ["produce", "consume", "end-to-end", "queue", "znode"].contains(scenario.command.first ?? "")
+        else {
             throw ValidationError(
-                "The workload must be produce, consume, end-to-end or znode, not '\(scenario.command.first ?? "")'."
+                "The workload must be produce, consume, end-to-end, queue or znode, not '\(scenario.command.first ?? "")'."
             )
         }
         for (option, remedy) in Self.reserved where scenario.sets(option) {

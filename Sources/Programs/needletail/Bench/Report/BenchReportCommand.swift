@@ -6,7 +6,7 @@ struct BenchReportCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "report", abstract: "Plot saved results together in one HTML page.",
         discussion: """
-            Reads the files that produce, consume, end-to-end, znode and compare write with --json. A run is \
+            Reads the files that produce, consume, end-to-end, queue, znode and compare write with --json. A run is \
             named after its --label, or else its file. The first run is the baseline for the others.
 
             Examples:

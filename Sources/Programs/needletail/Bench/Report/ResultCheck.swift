@@ -6,7 +6,7 @@ import Vocabulary
 struct ResultCheck {
     private typealias Problem = SavedResults.Problem
 
-    private static let workloads: [String] = ["produce", "consume", "end-to-end", "znode"]
+    private static let workloads: [String] = ["produce", "consume", "end-to-end", "queue", "znode"]
 
     private let value: JSONValue?
     /// What precedes the field's path in an error.
@@ -24,7 +24,7 @@ struct ResultCheck {
         case "disk":
             throw Problem(
                 "\(place)the results of 'bench disk' cannot be plotted",
-                remedy: "pass results of produce, consume, end-to-end, znode or compare")
+                remedy: "pass results of produce, consume, end-to-end, queue, znode or compare")
         case "compare": try checkComparison()
         default: try checkRun()
         }
@@ -60,7 +60,8 @@ struct ResultCheck {
 
     private func checkRun() throws(Problem) {
         let kind = self["kind"].value?.string ?? ""
-        try self["kind"].require(Self.workloads.contains(kind), "produce, consume, end-to-end or znode")
+        try self["kind"].require(
+            Self.workloads.contains(kind), "produce, consume, end-to-end, queue or znode")
         try checkHead()
         let isZnode = kind == "znode"
         let unit = isZnode ? "operations" : "records"

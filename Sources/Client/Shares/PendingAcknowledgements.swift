@@ -1,0 +1,99 @@
+import Vocabulary
+
+/// The acknowledgements that a `ShareClient` has not sent yet, and the results of those that have ended.
+struct PendingAcknowledgements: Sendable {
+    struct Entry: Sendable {
+        let value: ShareAcknowledgement
+        let deadline: Instant
+        /// One lost lock fails all of a partition's acknowledgements, so they are then retried one by one.
+        var goesAlone: Bool = false
+        var lastError: ClientError?
+    }
+
+    private var entries: [Entry] = []
+    private var results: [ShareClient.Result] = []
+
+    var isEmpty: Bool { entries.isEmpty }
+    var partitions: [SharePartitionID] { entries.map(\.value.partition) }
+    var nextDeadline: Instant? { entries.lazy.map(\.deadline).min() }
+
+    /// Replaces a renewal of the same records that has not been sent.
+    mutating func add(_ value: ShareAcknowledgement, deadline: Instant) {
+        entries.removeAll { $0.value.kind == .renew && Self.overlap($0.value, value) }
+        entries.append(Entry(value: value, deadline: deadline))
+    }
+
+    /// What one request to a leader can carry, in the order that the protocol requires.
+    mutating func take(where isLed: (SharePartitionID) -> Bool) -> [Entry] {
+        if entries.isEmpty { return [] }
+        var (taken, kept): ([Entry], [Entry]) = ([], [])
+        let sorted = entries.sorted {
+            ($0.value.partition, $0.value.offsets.lowerBound) < (
+                $1.value.partition, $1.value.offsets.lowerBound
+            )
+        }
+        for entry in sorted {
+            let previous = taken.last.flatMap { $0.value.partition == entry.value.partition ? $0 : nil }
+            let fits = previous.map {
+                !$0.goesAlone && !entry.goesAlone && !Self.overlap($0.value, entry.value)
+            }
+            if fits != false, isLed(entry.value.partition) { taken.append(entry) } else { kept.append(entry) }
+        }
+        entries = kept
+        return taken
+    }
+
+    /// Ends or requeues what one request carried for one partition.
+    mutating func complete(_ sent: [Entry], error: ClientError?) {
+        for var entry in sent {
+            entry.lastError = error
+            if case .broker(.invalidRecordState, _) = error, sent.count > 1 {
+                entry.goesAlone = true
+            } else if error?.endsShareRequestOnly != true {
+                results.append((entry.value, error))
+                continue
+            }
+            let isReplaced =
+                entry.value.kind == .renew && entries.contains { Self.overlap($0.value, entry.value) }
+            if !isReplaced { entries.append(entry) }
+        }
+    }
+
+    /// An acknowledgement of an earlier delivery must not apply to a new lock on the same record.
+    mutating func discard(supersededBy delivery: ShareDelivery) {
+        end(with: .broker(.invalidRecordState, nil)) { entry in
+            entry.value.partition == delivery.partition
+                && delivery.acquired.contains { $0.offsets.overlaps(entry.value.offsets) }
+        }
+    }
+
+    mutating func expire(at now: Instant) { end(with: nil) { $0.deadline <= now } }
+
+    mutating func takeResults() -> [ShareClient.Result] {
+        defer { results = [] }
+        return results
+    }
+
+    private mutating func end(with error: ClientError?, where hasEnded: (Entry) -> Bool) {
+        guard entries.contains(where: hasEnded) else { return }
+        results += entries.filter(hasEnded).map { ($0.value, error ?? $0.lastError ?? .timedOut) }
+        entries.removeAll(where: hasEnded)
+    }
+
+    private static func overlap(_ a: ShareAcknowledgement, _ b: ShareAcknowledgement) -> Bool {
+        a.partition == b.partition && a.offsets.overlaps(b.offsets)
+    }
+}
+
+extension ClientError {
+    /// Whether a share request may succeed later, in a new session or at another leader.
+    var endsShareRequestOnly: Bool {
+        guard case .broker(let code, _) = self else { return isRetriable }
+        return code.isRetriable
+            || [
+                .shareSessionNotFound, .invalidShareSessionEpoch, .shareSessionLimitReached,
+                .fencedStateEpoch,
+            ]
+            .contains(code)
+    }
+}

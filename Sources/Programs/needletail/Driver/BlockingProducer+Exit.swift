@@ -1,0 +1,21 @@
+import ArgumentParser
+import Client
+import ClientRuntime
+
+extension BlockingProducer {
+    convenience init(_ connection: ConnectionOptions, clientID: String, batchBytes: Int) throws {
+        self.init(
+            cluster: try connection.settings(clientID: clientID), batchBytes: batchBytes,
+            tls: try connection.config.load().kafkaTLS)
+    }
+
+    /// - Throws: `ExitCode` after its line was printed.
+    func sendOrExit(_ records: [RecordToSend], to topic: String) throws {
+        do { try send(records, to: topic) } catch {
+            guard case .failed(let topic, let cause) = error else { throw ExitCode(130) }
+            let message = "cannot produce to \(topic): \(cause.explained(needs: "write on the topic"))"
+            if case .broker = cause { throw Failure.failed(message) }
+            throw Failure.unavailable(message)
+        }
+    }
+}

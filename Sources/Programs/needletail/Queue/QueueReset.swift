@@ -1,0 +1,86 @@
+import Admin
+import ArgumentParser
+import ClientRuntime
+import Vocabulary
+
+struct QueueReset: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "reset", abstract: "Set where an inactive share group continues.",
+        discussion: """
+            Every task from the new offset on is delivered again, with a new delivery count. Unfinished tasks \
+            before it are dropped without dead letters, including scheduled ones; that needs --drop-unfinished. \
+            --to takes the same positions as 'needletail group reset'. With --topic, a missing group is created.
+
+            Examples:
+              needletail queue reset mailers --to ago:2h --dry-run
+              needletail queue reset mailers --topic emails --to earliest
+              needletail queue reset mailers --to latest --drop-unfinished
+            """)
+
+    @Argument(help: "The group's name.") var name: String
+    @OptionGroup var connection: ConnectionOptions
+    @Option(
+        name: .shortAndLong,
+        help: "Reset only this topic. May be repeated. (default: all of the group's topics)")
+    var topic: [String] = []
+    @Option(name: .shortAndLong, help: "Reset only this partition. May be repeated.") var partition: [Int32] =
+        []
+    @Option(
+        help: ArgumentHelp("earliest, latest, an offset, a time or ago:AGE.", valueName: "position"),
+        transform: LogPosition.init(argument:))
+    var to: LogPosition
+    @Flag(help: "Allow the reset to skip unfinished tasks.") var dropUnfinished: Bool = false
+    @Flag(help: "Print the new offsets without changing them.") var dryRun: Bool = false
+    @Flag(help: "Print one line of JSON per partition.") var json: Bool = false
+
+    func validate() throws {
+        if name.isEmpty { throw ValidationError("The group's name must not be empty.") }
+        if !partition.isEmpty, topic.count != 1 {
+            throw ValidationError("--partition requires exactly one --topic.")
+        }
+    }
+
+    func run() throws {
+        let queues = try QueueSession(connection)
+        let group = try topic.isEmpty ? queues.existing(name) : queues.describe(name)
+        let current = Dictionary(try queues.partitions(of: name).map { ($0.place, $0) }) { first, _ in first }
+        let topics = topic.isEmpty ? Set(current.keys.map(\.topic)).sorted() : topic
+        if topics.isEmpty { throw Failure.failed("group \(name) has no topics yet; specify --topic") }
+        let lookup = OffsetLookup(queues.session)
+        let offsets = try lookup.locate(to, in: try lookup.partitions(of: topics, numbers: partition)).map {
+            ($0.place, min(max($0.offset, $0.start), $0.end))
+        }
+        let skipping = offsets.filter { place, offset in
+            current[place].map { $0.startOffset ?? .max < offset && $0.lag != 0 } ?? false
+        }
+        let warning = "the reset drops unfinished tasks in \(count(skipping.count, "partition"))"
+        if !dryRun {
+            if group?.members.isEmpty == false {
+                throw Failure.failed(groupProblem(name, .nonEmptyGroup, nil))
+            }
+            if !skipping.isEmpty, !dropUnfinished {
+                throw Failure.failed(
+                    "\(warning); see them with --dry-run, and pass --drop-unfinished to proceed")
+            }
+            try queues.reset(name, to: offsets)
+        }
+        show(offsets.map { ($0, current[$0]?.startOffset, $1) })
+        if dryRun, !skipping.isEmpty { complain("warning: \(warning)") }
+        if dryRun, !json { complain("dry run; nothing was changed") }
+    }
+
+    private func show(_ changes: [(place: TopicPartition, from: Int64?, to: Int64)]) {
+        guard json else {
+            let rows = changes.map { [$0.topic, "\($0.partition)", $1.map(String.init) ?? "-", "\($2)"] }
+            return printTable([["topic", "partition", "from", "to"]] + rows)
+        }
+        for (place, from, to) in changes {
+            print(
+                JSON.object([
+                    ("group", .string(name)), ("topic", .string(place.topic)),
+                    ("partition", .int(Int64(place.partition))), ("from", from.map(JSON.int) ?? .null),
+                    ("to", .int(to)), ("done", .bool(!dryRun)),
+                ]))
+        }
+    }
+}

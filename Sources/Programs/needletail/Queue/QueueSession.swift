@@ -1,0 +1,138 @@
+import Admin
+import ArgumentParser
+import Client
+import ClientRuntime
+import Messages
+import Metadata
+import Vocabulary
+
+/// A share group's error for a person, with the remedy.
+func queueProblem(_ group: String, _ error: ClientError) -> String {
+    switch error {
+    case .unsupported, .broker(.unsupportedVersion, _):
+        "the cluster has no share groups; finish its upgrade with 'needletail cluster upgrade --finalize'"
+    case .broker(.groupIdNotFound, _):
+        "there is no share group \(group); run 'needletail queue list', or 'needletail group list' for other types"
+    case .broker(let code, let message): groupProblem(group, code, message)
+    default: "group \(group): \(error)"
+    }
+}
+
+/// The admin requests about share groups.
+final class QueueSession {
+    private let groups: GroupSession
+
+    init(_ connection: ConnectionOptions) throws { groups = try GroupSession(connection) }
+
+    var session: AdminSession { groups.session }
+
+    func names() throws -> [String] { try groups.list().filter { $0.type == "share" }.map(\.id) }
+
+    /// Nil if there is no such share group.
+    func describe(_ group: String) throws -> DescribedGroup? {
+        var request = ShareGroupDescribeRequest()
+        request.groupIds = [group]
+        let found = try groups.ask(request, about: group) { .of($0.groups.first?.errorCode ?? 0) }.groups
+            .first
+        guard let found, found.errorCode != ErrorCode.groupIdNotFound.rawValue else { return nil }
+        try require(found.errorCode, found.errorMessage, group)
+        return DescribedGroup(found)
+    }
+
+    func existing(_ group: String) throws -> DescribedGroup {
+        guard let found = try describe(group) else {
+            throw Failure.failed(queueProblem(group, .broker(.groupIdNotFound, nil)))
+        }
+        return found
+    }
+
+    /// Empty if the group does not exist.
+    func partitions(of group: String) throws -> [QueuePartition] {
+        let response = try groups.ask(QueuePartition.request(for: [group]), about: group) {
+            .of($0.groups.first?.errorCode ?? 0)
+        }
+        guard let found = response.groups.first, found.errorCode != ErrorCode.groupIdNotFound.rawValue else {
+            return []
+        }
+        try require(found.errorCode, found.errorMessage, group)
+        return QueuePartition.all(in: found)
+    }
+
+    /// The settings that differ from the defaults. Nil if the client may not read them.
+    func settings(of group: String) throws -> [String: String]? {
+        try configs(of: .group(group))?.filter { !$0.isDefault }.reduce(into: [:]) { $0[$1.name] = $1.value }
+    }
+
+    /// Nil if the client may not read the topic's settings.
+    func isCompacted(_ topic: String) throws -> Bool? {
+        try configs(of: .topic(topic)).map { configs in
+            configs.contains { $0.name == "cleanup.policy" && $0.value?.contains("compact") == true }
+        }
+    }
+
+    /// Discards the state of these partitions' tasks. The group must have no members.
+    func reset(_ group: String, to offsets: [(TopicPartition, Int64)]) throws {
+        try session.allow(.destructive)
+        try create(group, at: offsets)
+    }
+
+    func create(_ group: String, at offsets: [(TopicPartition, Int64)]) throws {
+        if let error = try setOffsets(of: group, to: offsets) {
+            throw Failure.failed(queueProblem(group, error))
+        }
+    }
+
+    /// Creates the group if necessary.
+    func setOffsets(of group: String, to offsets: [(TopicPartition, Int64)]) throws -> ClientError? {
+        var request = AlterShareGroupOffsetsRequest()
+        request.groupId = group
+        request.topics = Dictionary(grouping: offsets, by: \.0.topic).sorted { $0.key < $1.key }.map {
+            name, offsets in
+            var topic = AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic()
+            topic.topicName = name
+            topic.partitions = offsets.map {
+                var partition = AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestPartition()
+                (partition.partitionIndex, partition.startOffset) = ($0.partition, $1)
+                return partition
+            }
+            return topic
+        }
+        let response = try groups.ask(request, about: group) { .of($0.errorCode) }
+        let results =
+            [(response.errorCode, response.errorMessage)]
+            + response.responses.flatMap(\.partitions).map { ($0.errorCode, $0.errorMessage) }
+        return results.first { $0.0 != 0 }.map { .broker(.of($0.0), $0.1) }
+    }
+
+    /// Deletes a group that this command has created, which needs no confirmation.
+    func deleteOwn(_ group: String) throws -> Bool {
+        session.waiveConfirmation()
+        return try groups.delete(group) == .none
+    }
+
+    private func configs(of target: ConfigTarget) throws -> [(name: String, value: String?, isDefault: Bool)]?
+    {
+        var resource = DescribeConfigsRequest.DescribeConfigsResource()
+        (resource.resourceType, resource.resourceName) = (target.resource.kind.rawValue, target.resource.name)
+        resource.configurationKeys = nil
+        var request = DescribeConfigsRequest()
+        request.resources = [resource]
+        guard let result = try asking({ try session.call(request, to: .any) }).results.first,
+            !ErrorCode.of(result.errorCode).isAuthorizationFailure
+        else { return nil }
+        try requireSuccess(result.errorCode, result.errorMessage)
+        return result.configs.map { ($0.name, $0.value, $0.configSource == ConfigSource.default.rawValue) }
+    }
+
+    private func require(_ code: Int16, _ message: String?, _ group: String) throws {
+        if code != 0 { throw Failure.failed(queueProblem(group, .broker(.of(code), message))) }
+    }
+}
+
+extension ShareClient.Settings {
+    /// With a random member id.
+    init(group: String, topic: String) {
+        let id = (0..<2).map { _ in String(UInt64.random(in: .min ... .max), radix: 36) }.joined()
+        self.init(group: group, memberID: id, topics: [topic])
+    }
+}

@@ -1,0 +1,147 @@
+import ArgumentParser
+import Client
+import ClientRuntime
+import Vocabulary
+
+/// The event loop of `queue work`.
+final class QueueWorker {
+    /// How long an outage goes unreported, and how long the worker tries to leave the group.
+    private static let graceMs: Int64 = 3000
+
+    private let options: QueueWork
+    private let group: String
+    private let driver: SocketDriver<ShareClient>
+    private let pool: TaskPool
+    private var receivedCount: Int = 0
+    private var confirmed: [ShareAcknowledgement.Kind: Int] = [:]
+    private var unconfirmedCount: Int = 0
+    private var busyAt: Instant = now()
+    private var outage: (since: Instant, isReported: Bool)?
+    private var renewalError: ClientError?
+    private var failure: String?
+    private var isStopping: Bool = false
+    private var abandonAt: Instant = .distantFuture
+
+    init(_ options: QueueWork, group: String, path: String, driver: SocketDriver<ShareClient>) {
+        (self.options, self.group, self.driver) = (options, group, driver)
+        pool = TaskPool(options, path: path, driver: driver)
+    }
+
+    private var client: ShareClient { driver.machines[0] }
+
+    func run() throws {
+        while true {
+            advance()
+            if pool.count == 0, (isStopping && client.isIdle) || now() >= abandonAt { break }
+            driver.turn(until: min(pool.nextDue, now().adding(milliseconds: 100)))
+        }
+        let isSettled = client.isIdle
+        driver.with(0) { client, _ in client.close() }
+        let limit = min(abandonAt, now().adding(milliseconds: Self.graceMs))
+        while !client.isClosed, now() < limit { driver.turn(until: limit) }
+        if !options.quiet {
+            let counts = [ShareAcknowledgement.Kind.accept, .release, .reject].map { confirmed[$0] ?? 0 }
+            complain("\(count(counts[0], "task")) accepted, \(counts[1]) released, \(counts[2]) rejected")
+        }
+        if let failure { throw Failure.failed(failure) }
+        if driver.interruptCount > 1 { throw ExitCode(130) }
+        if unconfirmedCount > 0 || !isSettled {
+            throw Failure.failed("some acknowledgements were not confirmed, so their tasks may run again")
+        }
+    }
+
+    private func advance() {
+        // Taking does not send, so that the acknowledgements below can join the next fetch.
+        var (results, deliveries): ([ShareClient.Result], [ShareDelivery]) = ([], [])
+        driver.perform(0) { client, _ in
+            (results, deliveries) = (client.takeResults(), client.takeDeliveries())
+            return []
+        }
+        for result in results { record(result) }
+        var acknowledgements = deliveries.flatMap(admit)
+        failure = failure ?? driver.refusal(client.cluster) ?? client.failure.map { queueProblem(group, $0) }
+        if driver.interruptCount > 1 {
+            pool.killAll()
+            abandonAt = min(abandonAt, now().adding(milliseconds: Self.graceMs))
+        }
+        // A task that arrives after the first signal still runs, because a release would cost it an attempt.
+        acknowledgements += pool.advance(startsCommands: driver.interruptCount <= 1)
+        failure = failure ?? pool.failure
+        if pool.count > 0 || !client.isDrained || client.problem != nil { busyAt = now() }
+        updateStopping()
+        reportOutage()
+        let remaining = options.count.map { $0 - receivedCount } ?? .max
+        driver.with(0) { client, now in
+            for acknowledgement in acknowledgements { client.acknowledge(acknowledgement, at: now) }
+            client.demand = isStopping ? 0 : max(0, min(remaining, options.concurrency - pool.count))
+            client.expectsAcknowledgements = pool.count > 0
+        }
+    }
+
+    private func updateStopping() {
+        if isStopping { return }
+        let isIdle = options.idleExit.map {
+            client.isDrained && now() >= busyAt.adding(milliseconds: $0.milliseconds)
+        }
+        let isDone = receivedCount >= options.count ?? .max || (isIdle == true && pool.count == 0)
+        isStopping = isDone || failure != nil || driver.isInterrupted
+        if driver.isInterrupted, pool.count > 0, !options.quiet {
+            complain("waiting for \(count(pool.count, "running task")); interrupt again to kill and release")
+        }
+    }
+
+    /// - Returns: the acknowledgements of the offsets that have no task to run.
+    private func admit(_ delivery: ShareDelivery) -> [ShareAcknowledgement] {
+        busyAt = now()
+        let tasks: [QueueTask]
+        do { tasks = try QueueTask.all(in: delivery, format: options.format) } catch {
+            complain("warning: \(delivery.chunk.place): releasing records that cannot be read: \(error)")
+            return delivery.acquired.map {
+                ShareAcknowledgement(.release, $0.offsets, in: delivery.partition)
+            }
+        }
+        receivedCount += tasks.count
+        for task in tasks { pool.add(task, lockMs: delivery.lockMs) }
+        var gaps: [ClosedRange<Int64>] = []
+        var offsets = tasks.map(\.offset)[...]
+        for range in delivery.acquired.map(\.offsets) {
+            var next = range.lowerBound
+            while let offset = offsets.first, offset <= range.upperBound {
+                if next < offset { gaps.append(next...offset - 1) }
+                next = offsets.removeFirst() + 1
+            }
+            if next <= range.upperBound { gaps.append(next...range.upperBound) }
+        }
+        return gaps.map { ShareAcknowledgement(.gap, $0, in: delivery.partition) }
+    }
+
+    private func record(_ result: ShareClient.Result) {
+        let acknowledgement = result.acknowledgement
+        guard let error = result.error else { return confirmed[acknowledgement.kind, default: 0] += 1 }
+        switch (acknowledgement.kind, error) {
+        case (.gap, _): break
+        case (.renew, .broker(.invalidRecordState, _)): pool.loseLock(acknowledgement)
+        case (.renew, _):
+            if error != renewalError { complain("warning: cannot renew a task's lock: \(error)") }
+            renewalError = error
+        default:
+            unconfirmedCount += 1
+            let topic = client.cluster.view.name(of: acknowledgement.partition.topic) ?? options.topic
+            let task = "\(topic)-\(acknowledgement.partition.index)@\(acknowledgement.offsets.lowerBound)"
+            complain(
+                "warning: \(task): the \(acknowledgement.kind) was not confirmed (\(error)); it may run again"
+            )
+        }
+    }
+
+    private func reportOutage() {
+        guard let problem = client.problem, failure == nil else {
+            if outage?.isReported == true, failure == nil { complain("group \(group) is available again") }
+            return outage = nil
+        }
+        let (since, wasReported) = outage ?? (now(), false)
+        let isLong = now() >= since.adding(milliseconds: Self.graceMs)
+        if isLong, !wasReported { complain("warning: group \(group) is unavailable (\(problem)); retrying") }
+        outage = (since, isLong)
+    }
+}

@@ -1,0 +1,121 @@
+import Client
+import ClientRuntime
+import Vocabulary
+
+/// The tasks that a worker holds: runs their commands, and says what to acknowledge and renew.
+final class TaskPool {
+    private struct Held {
+        let task: QueueTask
+        let renewalMs: Int64
+        var renewAt: Instant
+        /// False once the lock is lost, so that the result cannot apply to a later delivery.
+        var hasLock: Bool = true
+        var process: TaskProcess?
+        var killAt: Instant = .distantFuture
+        var killReason: String?
+    }
+
+    /// Set when the command cannot be run. Every further task would only use up its attempts.
+    private(set) var failure: String?
+    private let options: QueueWork
+    private let path: String
+    private let driver: SocketDriver<ShareClient>
+    private var held: [Held] = []
+
+    init(_ options: QueueWork, path: String, driver: SocketDriver<ShareClient>) {
+        (self.options, self.path, self.driver) = (options, path, driver)
+    }
+
+    var count: Int { held.count }
+    var nextDue: Instant {
+        held.map { min($0.hasLock ? $0.renewAt : .distantFuture, $0.killAt) }.min() ?? .distantFuture
+    }
+
+    func add(_ task: QueueTask, lockMs: Int64) {
+        loseLock(task.acknowledgement(.renew))
+        let renewalMs = max(100, lockMs / 3)
+        held.append(Held(task: task, renewalMs: renewalMs, renewAt: now().adding(milliseconds: renewalMs)))
+    }
+
+    func loseLock(_ renewal: ShareAcknowledgement) {
+        for index in held.indices
+        where held[index].hasLock && held[index].task.acknowledgement(.renew) == renewal {
+            held[index].hasLock = false
+            complain("warning: \(held[index].task.name): the lock was lost, so the task may run twice")
+        }
+        held.removeAll { !$0.hasLock && $0.process == nil }
+    }
+
+    func killAll() {
+        for index in held.indices { kill(index, "was interrupted") }
+    }
+
+    /// Reaps, kills and starts commands.
+    /// - Parameter startsCommands: if false, tasks that have not started are released.
+    func advance(startsCommands: Bool) -> [ShareAcknowledgement] {
+        var acknowledgements: [ShareAcknowledgement] = []
+        func finish(_ index: Int, _ kind: ShareAcknowledgement.Kind) {
+            let entry = held.remove(at: index)
+            if entry.hasLock { acknowledgements.append(entry.task.acknowledgement(kind)) }
+        }
+        let time = now()
+        for index in held.indices.reversed() {
+            guard let process = held[index].process else { continue }
+            if driver.readable.contains(process.descriptor), let status = process.reap() {
+                driver.unwatch(process.descriptor)
+                finish(index, outcome(of: held[index], status: status))
+            } else if held[index].killAt <= time {
+                kill(index, "timed out")
+            }
+        }
+        while let index = held.firstIndex(where: { $0.process == nil }) {
+            guard startsCommands, failure == nil else {
+                finish(index, .release)
+                continue
+            }
+            if held.count(where: { $0.process != nil }) >= options.concurrency { break }
+            start(index)
+        }
+        for index in held.indices where held[index].hasLock && held[index].renewAt <= time {
+            held[index].renewAt = time.adding(milliseconds: held[index].renewalMs)
+            acknowledgements.append(held[index].task.acknowledgement(.renew))
+        }
+        return acknowledgements
+    }
+
+    private func start(_ index: Int) {
+        do {
+            let process = try TaskProcess(path: path, arguments: options.command, task: held[index].task)
+            _ = driver.watch(process.descriptor)
+            held[index].process = process
+            if let timeout = options.timeout {
+                held[index].killAt = now().adding(milliseconds: timeout.milliseconds)
+            }
+        } catch {
+            failure = "cannot run \(options.command[0]): \(describe(error.code))"
+        }
+    }
+
+    private func kill(_ index: Int, _ reason: String) {
+        guard held[index].killReason == nil, let process = held[index].process else { return }
+        process.kill()
+        (held[index].killAt, held[index].killReason) = (.distantFuture, reason)
+    }
+
+    private func outcome(of entry: Held, status: Int32) -> ShareAcknowledgement.Kind {
+        if status == 0 { return .accept }
+        let kind: ShareAcknowledgement.Kind = status == options.rejectCode ? .reject : .release
+        let end = status > 0 ? "exited with \(status)" : entry.killReason ?? "was killed by signal \(-status)"
+        if !options.quiet {
+            let action = kind == .reject ? "rejecting" : "releasing"
+            complain(
+                "\(entry.task.name), delivery \(entry.task.deliveryCount): the command \(end); \(action) the task"
+            )
+        }
+        if kind == .release, status == 126 || status == 127 {
+            failure =
+                "the command exited with \(status), which means that a program cannot be run; check the command"
+        }
+        return kind
+    }
+}
