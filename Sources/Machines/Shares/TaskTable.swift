@@ -1,4 +1,5 @@
 import HeapModule
+import Vocabulary
 
 /// The entries of one queue by offset, with indexes of those that are ready, failed, due later and not yet stored.
 struct TaskTable {
@@ -74,12 +75,7 @@ struct TaskTable {
 
     /// The index of the first page from `number` on.
     private func position(of number: Int64) -> Int {
-        var (low, high) = (0, pages.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if pages[middle].number < number { low = middle + 1 } else { high = middle }
-        }
-        return low
+        pages.partitionPoint(where: { $0.number >= number })
     }
 
     /// The entries in `range`, from at most `pagesMax` pages.

@@ -64,7 +64,7 @@ struct AbortedTransactions: Sendable {
     /// The one that a batch belongs to; nil where it is of none.
     subscript(header: BatchHeader) -> AbortedEntry? {
         guard header.isTransactional, let own = entries[header.producerID] else { return nil }
-        let index = own.firstIndex(sortedWhere: { $0.lastOffset >= header.baseOffset })
+        let index = own.partitionPoint(where: { $0.lastOffset >= header.baseOffset })
         return index < own.count && own[index].firstOffset <= header.baseOffset ? own[index] : nil
     }
 }

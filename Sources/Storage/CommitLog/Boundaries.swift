@@ -77,7 +77,7 @@ struct Boundaries: Sendable {
     /// The first recent batch that ends at or behind `offset`, if all before it are known to end before.
     func recentIndex(endingAtOrAfter offset: Offset) -> Int? {
         guard let first = recent.first, first.baseOffset <= offset.value else { return nil }
-        let index = recent.firstIndex(sortedWhere: { $0.lastOffset >= offset.value })
+        let index = recent.partitionPoint(where: { $0.lastOffset >= offset.value })
         return index < recent.count ? index : nil
     }
 }

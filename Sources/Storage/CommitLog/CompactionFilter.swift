@@ -157,7 +157,7 @@ struct CompactionFilter {
     }
 
     private func stampedIndex(of offset: Int64) -> Int? {
-        let index = stamped.firstIndex(sortedWhere: { $0.offsets.upperBound > offset })
+        let index = stamped.partitionPoint(where: { $0.offsets.upperBound > offset })
         return index < stamped.count && stamped[index].offsets.contains(offset) ? index : nil
     }
 }

@@ -139,7 +139,7 @@ final class IndexFile<Entry: IndexEntry>: Sendable {
     ) throws(DiskError) -> (Int, Entry)? {
         try ready(disk, mayWait)
         let (found, file, inFile) = contents.withLock { contents -> ((Int, Entry)?, FileID?, Int) in
-            let behind = contents.tail.firstIndex(sortedWhere: { !belongs($0) })
+            let behind = contents.tail.partitionPoint(where: { !belongs($0) })
             guard behind > 0 else { return (nil, contents.file, contents.tailStart) }
             return ((contents.tailStart + behind - 1, contents.tail[behind - 1]), nil, 0)
         }

@@ -168,7 +168,7 @@ package final class Log: @unchecked Sendable {
     /// The segment that holds `offset` or would.
     func segmentIndex(for offset: Offset) -> Int {
         if active.baseOffset <= offset { return segments.count - 1 }
-        return max(0, segments.firstIndex(sortedWhere: { $0.baseOffset > offset }) - 1)
+        return max(0, segments.partitionPoint(where: { $0.baseOffset > offset }) - 1)
     }
 
     /// Where a segment's offsets end, at the latest.

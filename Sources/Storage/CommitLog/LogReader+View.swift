@@ -43,7 +43,7 @@ extension LogReader.View {
     /// The segment that holds `offset` or would.
     func segmentIndex(for offset: Offset) -> Int {
         if segments[segments.count - 1].baseOffset <= offset { return segments.count - 1 }
-        return max(0, segments.firstIndex(sortedWhere: { $0.baseOffset > offset }) - 1)
+        return max(0, segments.partitionPoint(where: { $0.baseOffset > offset }) - 1)
     }
 
     /// The same segment as it is now; nil when it is gone.
@@ -56,7 +56,7 @@ extension LogReader.View {
     /// The first run of offsets at or after `from` that consumers can read.
     func readable(from: Offset, bound: Offset) -> (from: Offset, bound: Offset) {
         var from = from
-        for range in unreadable[unreadable.firstIndex(sortedWhere: { $0.upperBound > from })...] {
+        for range in unreadable[unreadable.partitionPoint(where: { $0.upperBound > from })...] {
             if from < range.lowerBound { return (from, min(bound, range.lowerBound)) }
             from = range.upperBound
         }
@@ -80,7 +80,7 @@ extension LogReader.View {
         var count = available
         if available > Int64(wanted.maxBytes) {
             let border = start.position + Int64(wanted.maxBytes)
-            let behind = recent[first...].firstIndex(sortedWhere: {
+            let behind = recent[first...].partitionPoint(where: {
                 $0.baseOffset >= end.value || $0.position > border
             })
             if behind > first + 1 {

@@ -242,7 +242,7 @@ extension LogReader {
     func segment(endingBehind offset: Offset, cuts: Int) throws(LogError) -> SegmentView? {
         try view.withLock { view throws(LogError) in
             guard view.isOpen, view.cuts == cuts else { throw .stale }
-            let index = view.segments.firstIndex(sortedWhere: { $0.endOffset > offset })
+            let index = view.segments.partitionPoint(where: { $0.endOffset > offset })
             return index < view.segments.count ? view.segments[index] : nil
         }
     }

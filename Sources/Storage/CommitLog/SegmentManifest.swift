@@ -25,14 +25,14 @@ struct SegmentManifest: Equatable {
     private(set) var replacement: Entry?
 
     subscript(baseOffset: Offset) -> Entry? {
-        let index = entries.firstIndex(sortedWhere: { $0.baseOffset >= baseOffset })
+        let index = entries.partitionPoint(where: { $0.baseOffset >= baseOffset })
         return index < entries.count && entries[index].baseOffset == baseOffset ? entries[index] : nil
     }
 
     mutating func replaceRange(with entry: Entry) {
         if replacement?.baseOffset == entry.baseOffset { replacement = nil }
         entries.removeAll { entry.contains($0.baseOffset) }
-        entries.insert(entry, at: entries.firstIndex(sortedWhere: { $0.baseOffset > entry.baseOffset }))
+        entries.insert(entry, at: entries.partitionPoint(where: { $0.baseOffset > entry.baseOffset }))
     }
 
     /// Replaces the entry of the formerly active segment with `tail`, which starts at that segment.

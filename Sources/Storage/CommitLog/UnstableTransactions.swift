@@ -30,7 +30,7 @@ struct UnstableTransactions: Sendable {
         switch change {
         case .began(let first): entries.append(Entry(first: first, marker: nil))
         case .ended(let first, let marker):
-            let index = entries.firstIndex(sortedWhere: { $0.first >= first })
+            let index = entries.partitionPoint(where: { $0.first >= first })
             if index < entries.count, entries[index].first == first { entries[index].marker = marker }
         }
     }

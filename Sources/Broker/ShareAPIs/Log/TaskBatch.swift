@@ -99,7 +99,7 @@ final class TaskBatch: Sendable {
         // Only compaction and `wanted` leave gaps.
         let guess = Int(clamping: offset - header.baseOffset)
         if records.indices.contains(guess), records[guess].offset == offset { return guess }
-        return records.partitionPoint { $0.offset >= offset }
+        return records.partitionPoint(where: { $0.offset >= offset })
     }
 
     func index(of offset: Int64) -> Int? {
@@ -127,22 +127,10 @@ final class TaskBatch: Sendable {
     }
 }
 
-extension Array {
-    /// The first index where `isAfter` holds. It must hold for all later elements too.
-    func partitionPoint(_ isAfter: (Element) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if isAfter(self[middle]) { high = middle } else { low = middle + 1 }
-        }
-        return low
-    }
-}
-
 extension [TaskBatch] {
     /// The batches must be in offset order.
     func find(_ offset: Int64) -> (batch: TaskBatch, index: Int)? {
-        let position = partitionPoint { $0.header.lastOffset >= offset }
+        let position = partitionPoint(where: { $0.header.lastOffset >= offset })
         guard position < count, let index = self[position].index(of: offset) else { return nil }
         return (self[position], index)
     }
