@@ -114,16 +114,7 @@ final class TaskBatch: Sendable {
         {
             return output += original
         }
-        var ranges: [Range<Int>] = []
-        for index in indexes {
-            let bytes = records[index].bytes
-            if let last = ranges.last, last.upperBound == bytes.lowerBound {
-                ranges[ranges.count - 1] = last.lowerBound..<bytes.upperBound
-            } else {
-                ranges.append(bytes)
-            }
-        }
-        appendExcerpt(of: header, records: ranges, in: payload, to: &output)
+        appendExcerpt(of: header, records: indexes.map { records[$0].bytes }, in: payload, to: &output)
     }
 }
 
