@@ -1,10 +1,12 @@
 """Share groups with confluent-kafka's ShareConsumer, on one broker."""
 
 import itertools
+import json
 import re
 import subprocess
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -119,6 +121,7 @@ def test_retries_back_off_and_end_in_the_dead_letter_topic(queue):
         "group": queue.name,
         "delivery.count": "4",
         "message": "Reached the delivery count limit.",
+        "topic.id": json.loads(queue.cluster.tool("topic", "describe", queue.name, "--json"))["id"],
     }
     assert dict(letter.headers()) == {"trace": b"7"} | {f"__dlq.errors.{k}": v.encode() for k, v in context.items()}
     assert not poll(consumer, 0.7)
@@ -250,3 +253,11 @@ def test_metrics_count_the_tasks_of_a_queue(queue):
     labels = f'{{group="{queue.name}",topic="{queue.name}"}}'
     expected = {f"queue_{state}_tasks{labels} 1" for state in ("dead", "scheduled", "in_flight", "waiting")}
     eventually(lambda: expected <= set(http_get(queue.server, "/metrics")[1].splitlines()), 25, 0.3, what="the gauges")
+
+
+def test_a_fetch_of_zero_bytes_locks_no_record(queue):
+    queue.put(b"task")
+    with closing(share_consumer(queue.config | {"fetch.max.bytes": 0}, queue.name, queue.name)) as consumer:
+        eventually(lambda: consumer.poll(0.05) or metric(queue.server, "broker_share_sessions") > 0)
+        assert not poll(consumer, 0.5)
+        assert [message.delivery_count() for message in drain(queue.consumer(), 1)] == [1]

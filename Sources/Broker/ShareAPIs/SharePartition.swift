@@ -110,6 +110,8 @@ final class SharePartition {
         fetches.removeAll { !$0.isFetching }
         afterLoad.removeAll { $0.call?.isComplete == true }
         if !fetches.isEmpty { usedAt = loop.now }
+        // A fetch that does not wait has come and gone between two checks.
+        let isFetched = loop.now <= usedAt.adding(milliseconds: Self.revalidationMs)
         serve()
         guard let active else {
             if loop.now > usedAt.adding(milliseconds: 5000), afterLoad.allSatisfy({ $0.call == nil }) {
@@ -119,7 +121,7 @@ final class SharePartition {
         }
         if loop.now > active.writer.confirmedAt.adding(milliseconds: Self.revalidationMs) {
             active.source.dropCache(all: fetches.isEmpty)
-            if !fetches.isEmpty { active.writer.write() }
+            if isFetched { active.writer.write() }
         }
         let isSettled =
             active.writer.isIdle && active.queue.count(.acquired) + active.queue.count(.failed) == 0
@@ -217,7 +219,9 @@ final class SharePartition {
         let queue = active.queue
         followRules(queue)
         // The rest follows the write.
-        if queue.changedPageCount < 256 { queue.followLogStart(bounds.start) }
+        if queue.changedPageCount < 256 {
+            queue.followLogStart(bounds.start, leaderEpoch: bounds.epoch(before: bounds.start))
+        }
         queue.advance(to: loop.turn.now)
         var index = fetches.startIndex
         while index < fetches.endIndex, !active.writer.isFailing, queue.lockableCount > 0 {

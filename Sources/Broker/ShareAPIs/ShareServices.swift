@@ -93,5 +93,9 @@ struct LogBounds {
     /// An earlier leader may have exposed a higher one.
     let isHighWatermarkStale: Bool
 
-    func epoch(before offset: Int64) -> Int32 { reader.history.epoch(at: Offset(offset - 1))?.value ?? -1 }
+    /// If that record has been removed, the epoch at the log's start stands in for it.
+    func epoch(before offset: Int64) -> Int32 {
+        let history = reader.history
+        return (history.epoch(at: Offset(offset - 1)) ?? history.epoch(at: Offset(start)))?.value ?? -1
+    }
 }

@@ -3,8 +3,8 @@ package import Wire
 
 /// How far a share group has read a partition, and what it has given up on.
 package struct QueuePosition: Equatable, Sendable {
-    /// The `lastLeaderEpoch` of a position that an operator has set, and no leader has seen yet.
-    package static let epochAfterReset: Int32 = -2
+    /// The `lastLeaderEpoch` of a position that an operator has set in that leader epoch, and no leader has seen yet.
+    package static func epochAfterReset(in epoch: Int32) -> Int32 { -3 - min(max(-1, epoch), .max - 3) }
 
     /// Each record below either has an entry or is finished. -1 until `share.auto.offset.reset` is applied.
     package var nextOffset: Int64 = -1
@@ -14,6 +14,9 @@ package struct QueuePosition: Equatable, Sendable {
     package var expiredCount: Int64 = 0
 
     package init() {}
+
+    /// The inverse of `epochAfterReset`: nil unless the position was reset, and -1 if that epoch is unknown.
+    package var resetEpoch: Int32? { lastLeaderEpoch < -1 ? -3 - lastLeaderEpoch : nil }
 }
 
 /// What has happened in a queue, for metrics and log lines.
@@ -137,11 +140,12 @@ package final class DeliveryQueue {
 
     /// Expires the records that retention or DeleteRecords has removed. Acquired ones may still be acknowledged.
     /// A call visits a limited number of pages, and the next one continues.
-    package func followLogStart(_ start: Int64) {
+    /// - Parameter leaderEpoch: of the log's first record, which stands in for the removed one before it.
+    package func followLogStart(_ start: Int64, leaderEpoch: @autoclosure () -> Int32 = -1) {
         logStart = max(logStart, start)
         if position.nextOffset < logStart {
             countExpired(logStart - position.nextOffset)
-            skip(to: logStart, leaderEpoch: -1)
+            skip(to: logStart, leaderEpoch: leaderEpoch())
         }
         guard sweptOffset < logStart else { return }
         let (found, end) = tasks.entries(in: sweptOffset..<logStart, pagesMax: Self.pagesPerStep)

@@ -209,7 +209,10 @@ package final class ShareStateShard: CoordinatorMachine {
         _ group: String, _ topic: TopicID, _ index: Int32, to offset: Int64, isRequested: Bool = false
     ) {
         var header = ShareQueueValue()
-        if isRequested { header.lastLeaderEpoch = QueuePosition.epochAfterReset }
+        if isRequested {
+            let epoch = image.partition(topic, index)?.leaderEpoch.value ?? -1
+            header.lastLeaderEpoch = QueuePosition.epochAfterReset(in: epoch)
+        }
         // Random, because they must also differ from those of a deleted queue with this key.
         header.generation = Int32(truncatingIfNeeded: random.next())
         header.stateEpoch = Int32(truncatingIfNeeded: random.next())

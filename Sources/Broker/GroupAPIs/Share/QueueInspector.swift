@@ -64,7 +64,10 @@ final class QueueInspector {
         reader.times(of: Set(unread.compactMap { $0 }).sorted()) { times in
             completion(
                 zip(counts, unread).map { counts, record in
-                    guard let time = record.flatMap({ times[$0] })?.milliseconds else { return counts }
+                    // A record without a timestamp has no age.
+                    guard let time = record.flatMap({ times[$0] })?.milliseconds, time > 0 else {
+                        return counts
+                    }
                     var counts = counts
                     counts.oldestWaitingTime =
                         counts.oldestWaitingTime < 0 ? time : min(time, counts.oldestWaitingTime)

@@ -109,8 +109,12 @@ final class TaskBatch: Sendable {
 
     /// Appends a batch that has at least these records. Scheduled records are never sent along with others.
     func append(_ indexes: [Int], to output: inout [UInt8]) {
+        // A compressed batch can be smaller than a part of it.
         if let original,
-            indexes.count == records.count || original.count <= Self.smallBytesMax && !hasSchedules
+            indexes.count == records.count
+                || !hasSchedules
+                    && original.count
+                        <= max(Self.smallBytesMax, indexes.reduce(0) { $0 + records[$1].bytes.count })
         {
             return output += original
         }

@@ -194,7 +194,7 @@ package final class ShareRequests {
         on connection: BrokerConnection
     ) {
         let quotaBytes = connections.quotas.fetchBytesMax(on: connection) ?? .max
-        guard request.maxRecords > 0, quotaBytes > 0 else { return }
+        guard request.maxRecords > 0, request.maxBytes != 0, quotaBytes > 0 else { return }
         let bytesMax = min(
             Int(request.maxBytes), loop.broker.config.fetchMaxBytes, Self.responseBytesMax, quotaBytes)
         var fetch = ShareCall.Fetch(

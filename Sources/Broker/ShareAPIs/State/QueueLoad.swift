@@ -66,13 +66,16 @@ final class QueueLoad {
     private func followTruncation(of queue: DeliveryQueue, in log: LogBounds) {
         let position = queue.position
         var end = min(position.nextOffset, log.reader.endOffset.value)
-        if position.lastLeaderEpoch >= 0,
-            let common = try? scope.partition.endOffset(
-                of: LeaderEpoch(position.lastLeaderEpoch), currentEpoch: scope.epoch)
+        // The coordinator's epoch at a reset may be stale, so it counts only if an unclean election has followed.
+        let uncleanEpoch = loop.topology.image.partition(scope.key.topic, scope.key.partition)?.uncleanEpoch
+        let epoch =
+            position.resetEpoch.map { $0 < uncleanEpoch?.value ?? -1 ? $0 : -1 } ?? position.lastLeaderEpoch
+        if epoch >= 0,
+            let common = try? scope.partition.endOffset(of: LeaderEpoch(epoch), currentEpoch: scope.epoch)
         {
             end = min(end, max(common.offset.value, log.start))
         }
-        if position.lastLeaderEpoch == QueuePosition.epochAfterReset {
+        if position.resetEpoch != nil {
             // A reset to an offset that the log no longer has loses no task.
             queue.skip(to: max(end, log.start), leaderEpoch: log.epoch(before: max(end, log.start)))
         }
