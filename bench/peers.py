@@ -32,14 +32,17 @@ class Cluster:
 
     def cpu_seconds(self) -> float:
         """User and system time of the brokers, less that of a JVM's JIT compilers."""
-        total = sum(cpu_seconds(pid) for pid in self.pids)
+        return float(sum(cpu_seconds(pid) for pid in self.pids)) - self.compiler_seconds()
+
+    def compiler_seconds(self) -> float:
+        total = 0.0
         for task in (task for pid in self.pids for task in Path(f"/proc/{pid}/task").iterdir()):
             try:
                 if re.match("C[12] Compiler", (task / "comm").read_text()):
-                    total -= int((task / "schedstat").read_text().split()[0]) / 1e9
+                    total += int((task / "schedstat").read_text().split()[0]) / 1e9
             except OSError:
                 continue  # The thread has exited.
-        return float(total)
+        return total
 
     def resident_mb(self) -> float:
         return float(sum(resident_kib(pid) for pid in self.pids) * 1024 / 1e6 / len(self.pids))
@@ -66,6 +69,8 @@ def write_properties(directory: Path, brokers: int, is_kafka: bool) -> tuple[lis
         "default.replication.factor": brokers,
         "offsets.topic.replication.factor": brokers,
         "min.insync.replicas": min(2, brokers),
+        "share.coordinator.state.topic.replication.factor": brokers,
+        "share.coordinator.state.topic.min.isr": min(2, brokers),
         "group.initial.rebalance.delay.ms": 0,
     }
     files = []

@@ -6,7 +6,7 @@ import urllib.request
 from contextlib import closing, contextmanager
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AclOperation,
@@ -27,12 +27,14 @@ from broker import ROOT, eventually
 from browser import Console, chromium, segment
 from cluster import Cluster, with_retries
 from coordination import client
+from http_api import API
 from secured import SecuredCluster, password
+from share_workers import DELIVER_AT, now_ms, poll, settle, share_consumer
 
 ASSETS = ROOT / "Sources/Programs/CAssets/console"
 MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
 HOUR_AGO = int(time.time() - 3600) * 1000
-SECTIONS = ["topics", "groups", "transactions", "brokers", "reassignments", "znodes", "users", "acls", "quotas"]
+SECTIONS = "topics groups queues transactions brokers reassignments znodes users acls quotas".split()
 # The lowest contrast ratio of any text on the page, by WCAG's formula.
 LOWEST_CONTRAST = """() => {
     const channels = colour => colour.match(/[\\d.]+/g).map(Number);
@@ -625,6 +627,38 @@ def test_a_restricted_listener_shows_its_pages_and_says_why_the_rest_is_missing(
     ]:
         console.open(route)
         console.expect_row(table, cells)
+
+
+# --- task queues ---
+
+
+def test_a_queue_shows_its_tasks_by_state_and_its_workers(console, cluster, topic):
+    group, due = f"{MARKUP}/{topic}", now_ms() + 3_600_000
+    cluster.create(topic)
+    cluster.tool("queue", "reset", group, "--topic", topic, "--to", "earliest")
+    producer = Producer(cluster.client_config())
+    for number in range(7):
+        headers = {DELIVER_AT: str(due)} if number < 2 else None
+        producer.produce(topic, b"task", headers=headers, timestamp=HOUR_AGO)
+    assert producer.flush(20) == 0
+    console.open(f"queues/{segment(group)}/partitions")
+    console.expect_text("Tasks are waiting, but the group has no workers.")
+    with closing(share_consumer(cluster.client_config({"client.id": "mailer"}), group, topic, batch=1)) as worker:
+        settle(worker, poll(worker), AcknowledgeType.REJECT)
+        assert len(poll(worker)) == 1
+        counts = {"Waiting": "3", "Scheduled": "2", "In flight": "1", "Dead": "1"}
+        console.expect_row("Partitions", counts | {"Topic": topic, "Start offset": "0", "End offset": "7"})
+        queue = API(cluster.servers[1].http_port).get("queues/-", id=group)
+        assert (queue["nextDueTime"], queue["members"], queue["oldestWaitingMs"] // 3_600_000) == (due, 1, 1)
+        console.open("queues")
+        console.expect_row("Task queues", counts | {"Group": group, "Workers": "1"})
+        console.open("groups")
+        console.follow(group)
+        expect(console.figure("Scheduled")).to_have_text("2")
+        console.open(f"queues/{segment(group)}/workers")
+        console.wait(lambda: ["mailer" in str(row) for row in console.rows("Members")] == [True])
+    assert API(cluster.servers[1].http_port).send("GET", "queues/absent").error == (404, "GROUP_ID_NOT_FOUND")
+    cluster.tool("group", "delete", group)
 
 
 # --- outages and draining ---

@@ -213,7 +213,9 @@ def test_brokers_need_no_topic_acls_to_measure_lag(cluster, groups):
 
 
 def test_rules_and_dashboard_use_only_what_a_scrape_has(cluster, groups):
+    cluster.tool("queue", "reset", "workers", "--topic", "orders", "--to", "earliest")
     await_lags(cluster)
+    eventually(lambda: scrape(cluster, "queue_oldest_waiting_seconds"), timeout=30, every=0.25)
     found = scrape(cluster)
     for query in alert_queries() + dashboard_queries():
         used = [sample for sample in found if sample.name in query.metrics]

@@ -161,6 +161,26 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is more than 5 minutes behind."
           description: "Run 'needletail group lag --partitions'."
+      - alert: NeedletailQueueBacklog
+        expr: max by (cluster, group) (queue_oldest_waiting_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of group {{ $labels.group }} has waited more than 5 minutes."
+          description: "Run 'needletail queue describe', and check the workers."
+      - alert: NeedletailDeadLettersBlocked
+        expr: max by (cluster, group) (queue_dead_letter_pending_tasks) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} cannot write its dead letters."
+          description: "Check the dead-letter topic, and the log of the partition's leader."
+      - alert: NeedletailTasksExpired
+        expr: max by (cluster, group) (increase(queue_expired_tasks[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks of group {{ $labels.group }} left the log unfinished."
+          description: "Raise the topic's retention, or add workers."
       - alert: NeedletailRepairedCorruption
         expr: increase(broker_damaged_batches_mended_total[1h]) > 0
         labels: {severity: warning}

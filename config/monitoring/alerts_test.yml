@@ -380,6 +380,48 @@ tests:
             exp_annotations:
               summary: "Group slow is more than 5 minutes behind."
               description: "Run 'needletail group lag --partitions'."
+  - name: NeedletailQueueBacklog fires only for an old task
+    interval: 1m
+    input_series:
+      - {series: 'queue_oldest_waiting_seconds{job="needletail", cluster="a", instance="a1", group="bad", topic="t"}', values: 0 400x30}
+      - {series: 'queue_oldest_waiting_seconds{job="needletail", cluster="a", instance="a1", group="good", topic="t"}', values: 200x30}
+    alert_rule_test:
+      - {alertname: NeedletailQueueBacklog, eval_time: 10m, exp_alerts: []}
+      - alertname: NeedletailQueueBacklog
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, group: bad}
+            exp_annotations:
+              summary: "A task of group bad has waited more than 5 minutes."
+              description: "Run 'needletail queue describe', and check the workers."
+  - name: NeedletailDeadLettersBlocked fires, but not for a short delay
+    interval: 1m
+    input_series:
+      - {series: 'queue_dead_letter_pending_tasks{job="needletail", cluster="a", instance="a1", group="bad", topic="t"}', values: 0 4x30}
+      - {series: 'queue_dead_letter_pending_tasks{job="needletail", cluster="a", instance="a1", group="good", topic="t"}', values: 3x5 0x25}
+    alert_rule_test:
+      - {alertname: NeedletailDeadLettersBlocked, eval_time: 10m, exp_alerts: []}
+      - alertname: NeedletailDeadLettersBlocked
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, group: bad}
+            exp_annotations:
+              summary: "Group bad cannot write its dead letters."
+              description: "Check the dead-letter topic, and the log of the partition's leader."
+  - name: NeedletailTasksExpired fires, but not for an old loss
+    interval: 1m
+    input_series:
+      - {series: 'queue_expired_tasks{job="needletail", cluster="a", instance="a1", group="bad", topic="t"}', values: 0x10 7x20}
+      - {series: 'queue_expired_tasks{job="needletail", cluster="a", instance="a1", group="good", topic="t"}', values: 5x30}
+    alert_rule_test:
+      - {alertname: NeedletailTasksExpired, eval_time: 10m, exp_alerts: []}
+      - alertname: NeedletailTasksExpired
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, group: bad}
+            exp_annotations:
+              summary: "Tasks of group bad left the log unfinished."
+              description: "Raise the topic's retention, or add workers."
   - name: NeedletailRepairedCorruption fires, but not for an old repair
     interval: 1m
     input_series:

@@ -8,7 +8,7 @@ package struct QueueCounts {
     package var scheduled: Int64 = 0
     package var inFlight: Int64 = 0
     package var deadLettersPending: Int64 = 0
-    /// Since the queue was created.
+    /// Since the last reset.
     package var dead: Int64 = 0
     package var expired: Int64 = 0
     /// Unix times in milliseconds.

@@ -25,7 +25,7 @@ struct QueueList: ParsableCommand {
         commandName: "list", abstract: "Show the task counts of each share group and topic.",
         discussion: """
             Scheduled tasks include those in a retry backoff. Dead tasks were rejected or reached the \
-            delivery limit, at any time since the queue was created. Oldest is the age of the oldest waiting task.
+            delivery limit, since the last reset. Oldest is the age of the oldest waiting task.
 
             Examples:
               needletail queue list

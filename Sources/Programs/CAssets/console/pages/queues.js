@@ -115,7 +115,7 @@ export function queuePage(id) {
       { label: "Waiting", value: count(queue.waiting) },
       { label: "Scheduled", value: count(queue.scheduled), note: queue.nextDueTime !== null && `Next: ${dateTime(queue.nextDueTime)}` },
       { label: "In flight", value: count(queue.inFlight) },
-      { label: "Dead", value: count(queue.dead), note: "Since the queue was created" },
+      { label: "Dead", value: count(queue.dead), note: "Since the last reset" },
       { label: "Oldest waiting", value: duration(oldestSeconds(queue)) },
       { label: "Workers", value: count(queue.members) },
     ]),
