@@ -14,6 +14,7 @@ from broker import eventually
 from cluster import metric
 from ensemble import is_reference
 from secured import SecuredCluster, sasl_config
+from share_wire import Group
 from share_workers import drain, now_ms, poll, produce, share_consumer
 from test_forwarding import behind_a_balancer
 
@@ -29,7 +30,7 @@ PROPERTIES = {
 def test_no_task_is_lost_early_or_repeated_after_its_accept_while_workers_and_brokers_are_killed(new_cluster, tmp_path):
     cluster = new_cluster(properties=PROPERTIES).start()
     cluster.create("tasks")
-    cluster.tool("config", "set", "--group", "workers", "share.auto.offset.reset=earliest")
+    group = Group(cluster, name="workers")
     journal, chance = tmp_path / "journal", random.Random(7)
     journal.touch()
     command = [
@@ -63,6 +64,7 @@ def test_no_task_is_lost_early_or_repeated_after_its_accept_while_workers_and_br
             server.start(40)
             cluster.wait_in_sync()
         eventually(lambda: delivered() == tasks, 60, 0.3, what="all tasks")
+        eventually(lambda: [part["lag"] for part in group.offsets().values()] == [0] * 3, 30, 0.1, what="no lag")
     finally:
         for worker in workers:
             worker.kill()
