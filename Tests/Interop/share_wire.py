@@ -200,6 +200,15 @@ class Topic:
         assert error(created) == "NONE", created
         self.id: bytes = created["topicId"]
         eventually(lambda: all(self._metadata(s)["topicId"] == self.id for s in cluster.running), what="the topic")
+        for partition in self.partitions:
+            self.wait_until_open(partition)
+
+    def wait_until_open(self, partition: int) -> None:
+        eventually(lambda: error(self._fetch(partition)) == "NONE", what="an open partition")
+
+    def _fetch(self, partition: int) -> Fields:
+        topics = [{"topic": self.name, "partitions": [{"partition": partition, "partitionMaxBytes": 1 << 24}]}]
+        return call(self.leader(partition), "Fetch", 12, topics=topics)["responses"][0]["partitions"][0]
 
     def _metadata(self, server: NeedletailServer) -> Fields:
         return call(server, "Metadata", 12, topics=[{"name": self.name}], allowAutoTopicCreation=False)["topics"][0]
@@ -234,8 +243,7 @@ class Topic:
 
     def read(self) -> list[Fields]:
         """The records in the first segment of partition 0, which must start at offset 0."""
-        topics = [{"topic": self.name, "partitions": [{"partition": 0, "partitionMaxBytes": 1 << 24}]}]
-        (part,) = call(self.leader(), "Fetch", 12, topics=topics)["responses"][0]["partitions"]
+        part = self._fetch(0)
         assert error(part) == "NONE", part
         return records_in(part["records"])
 

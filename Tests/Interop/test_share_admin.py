@@ -131,6 +131,7 @@ def test_an_added_partition_starts_at_0_although_the_group_starts_at_the_latest_
     group.wait_for(topic, startOffset=1)
     growth = [{"name": topic.name, "count": 2, "assignments": None}]
     assert error(call(topic.leader(), "CreatePartitions", 3, topics=growth, timeoutMs=10_000)["results"][0]) == "NONE"
+    topic.wait_until_open(1)
     topic.put(b"before the next heartbeat", partition=1)
     assert assigned(group.heartbeat(session.member, session.member_epoch)) == {topic.id: [0, 1]}
     topic.partitions.append(1)

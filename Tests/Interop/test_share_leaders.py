@@ -41,8 +41,11 @@ def test_forwarded_fetches_rotate_over_all_partitions_despite_their_backlogs(clu
     for partition in topic.partitions:
         topic.fill(100, partition)
     session, served = Session(group, topic, server=cluster.servers[0]), set()
-    for _ in range(60):
+    # Too few fetches to use up any backlog.
+    for _ in range(99):
         served |= {task.partition for task in session.take(1)}
+        if len(served) == len(topic.partitions):
+            break
     assert served == set(topic.partitions)
 
 

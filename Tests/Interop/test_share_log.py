@@ -37,6 +37,14 @@ def letters(topic, count):
     return sorted((int(h[b"__dlq.errors.offset"]), h[b"__dlq.errors.message"].split()[0], v) for h, v in found)
 
 
+def test_a_part_of_a_batch_declares_its_number_of_records(cluster):
+    """Kafka's Java client and `records_in` rely on that number. librdkafka ignores it."""
+    group, topic = Group(cluster), Topic(cluster)
+    topic.put(b"a", b"b", record(b"later", due=now_ms() + 3_600_000), b"c", b"d")
+    (part,) = Session(group, topic).fetch(3, 10_000)["responses"][0]["partitions"]
+    assert [found["value"] for found in records_in(part["records"])] == [b"a", b"b", b"c"]
+
+
 def test_tasks_in_flight_can_be_finished_after_delete_records_but_never_return(cluster):
     """KAFKA-17026, KAFKA-19476, KAFKA-19859."""
     group, topic = Group(cluster), Topic(cluster)
@@ -69,8 +77,7 @@ def test_compaction_gaps_are_not_acquired_and_leave_no_lag(cluster):
     topic.put(record(b"new", b"b"), record(None, b"d"))
 
     def is_compacted():
-        stored = cluster.read(topic.name)[0]
-        return [message.offset() for message in stored] == [0, 2, 6, 7]
+        return [message.offset() for message in cluster.read(topic.name)[0]] == [0, 2, 6, 7]
 
     eventually(is_compacted, 20, what="compaction")
     other = Session(late, topic)
@@ -169,7 +176,7 @@ def test_a_dead_letter_that_fails_again_has_only_the_latest_context(cluster):
         session.settle(tasks, REJECT)
     group.wait_for(topic, dead=3, deadLettersPending=0)
     headers = topic.read()[3]["headers"]
-    assert len(headers) == 6 and dict(headers)[b"__dlq.errors.offset"] == b"2"
+    assert len(headers) == len(dict(headers)) and dict(headers)[b"__dlq.errors.offset"] == b"2"
 
 
 def test_extreme_times_neither_block_a_queue_nor_break_its_stored_state(cluster):

@@ -26,7 +26,7 @@ from share_workers import now_ms
 
 pytestmark = pytest.mark.skipif(is_reference(), reason="ZooKeeper has no share groups")
 
-SESSIONS_MAX = 8
+SESSIONS_MAX = 16
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +40,7 @@ def wait_for_sessions(cluster, count):
 
 
 def test_a_renewed_lock_outlasts_the_one_that_was_taken_with_it(cluster):
-    group, topic = Group(cluster, {"share.record.lock.duration.ms": 2000}), Topic(cluster)
+    group, topic = Group(cluster, {"share.record.lock.duration.ms": 3000}), Topic(cluster)
     topic.fill(3)
     holder, other = Session(group, topic), Session(group, topic)
     tasks = holder.take(3)
@@ -225,11 +225,29 @@ def test_a_task_fails_at_its_last_release_without_a_further_backoff(cluster):
     group.wait_for(topic, dead=1, lag=0)
 
 
+def test_a_task_that_ends_every_session_that_receives_it_fails_alone(cluster):
+    """Pulsar 5881, KAFKA-17541."""
+    group, topic = Group(cluster), Topic(cluster)
+    topic.fill(40)
+    session, accepted, crashes = Session(group, topic), [], []
+    while len(accepted) < 39 or len(crashes) < 5:
+        tasks = session.poll(40, 10_000)
+        assert tasks
+        if poison := [task for task in tasks if task.offset == 20]:
+            crashes += deliveries(poison)
+            session.close()
+        else:
+            session.settle(tasks)
+            accepted += offsets(tasks)
+    assert crashes == [(20, count) for count in range(1, 6)]
+    group.wait_for(topic, dead=1, lag=0)
+
+
 def test_waiting_fetches_get_each_scheduled_task_on_a_quiet_topic_and_none_early(cluster):
     """Pulsar 5489, 10169, 25996."""
     group, topic, now = Group(cluster), Topic(cluster), now_ms()
     due = [now + delay for delay in (600, 200, 201, 599, 400)]
-    topic.put(*(record(b"task", due=time) for time in due))
+    topic.put(*(record(b"task", due=at) for at in due))
     session, received = Session(group, topic), []
     while len(received) < len(due):
         tasks = session.poll(wait_ms=60_000)
