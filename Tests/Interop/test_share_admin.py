@@ -2,6 +2,7 @@
 
 import pytest
 
+from broker import eventually
 from ensemble import is_reference
 from share_wire import (
     ACCEPT,
@@ -80,6 +81,17 @@ def test_a_reset_needs_an_empty_group_and_replaces_what_the_leader_has_in_memory
     assert [error(part) for part in result["partitions"]] == ["NONE", "UNKNOWN_TOPIC_OR_PARTITION"]
     group.wait_for(topic, startOffset=2, lag=4, scheduled=0)
     assert deliveries(Session(group, topic).take(4)) == [(2, 1), (3, 1), (4, 1), (5, 1)]
+
+
+def test_a_member_that_never_waits_notices_a_reset(cluster):
+    group, topic = Group(cluster), Topic(cluster)
+    topic.fill(1)
+    session = Session(group, topic)
+    session.settle(session.take(1))
+    group.heartbeat(session.member, -1)
+    assert error(group.reset(topic, {0: 0})) == "NONE"
+    group.heartbeat(session.member, 0, [topic.name])
+    assert deliveries(eventually(session.poll, what="the task")) == [(0, 1)]
 
 
 def test_a_lock_from_before_a_reset_finishes_nothing(cluster):
