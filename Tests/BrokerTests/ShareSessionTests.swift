@@ -1,9 +1,9 @@
-import Loops
 import Metadata
 import Shares
 import Testing
 import Vocabulary
 
+@testable import Loops
 @testable import ShareAPIs
 
 struct ShareSessionTests {

@@ -96,6 +96,8 @@ def test_new_tasks_at_offsets_that_an_unclean_election_has_cut_off_are_delivered
     topic.put(b"lost", b"lost", record(b"lost", due=now_ms() + 3_600_000), b"lost")
     session.settle(session.take(3)[:2])
     session.settle([released], RELEASE)
+    unfetched = Group(cluster)
+    unfetched.reset(topic, {0: 6})
     complete.stop()
     stale.start(40)
     eventually(lambda: topic.state(stale)["leaderId"] == -1, 30, what="no leader")
@@ -108,4 +110,5 @@ def test_new_tasks_at_offsets_that_an_unclean_election_has_cut_off_are_delivered
     session.settle(tasks)
     group.wait_for(topic, startOffset=8, lag=0)
     assert logged(stale, "position back", topic.name, "from.offset=6", "to.offset=2")
+    assert sorted(Session(unfetched, topic).take(6)) == [(0, offset, 1, b"new") for offset in range(2, 8)]
     complete.start(40)

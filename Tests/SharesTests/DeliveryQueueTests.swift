@@ -71,6 +71,30 @@ struct DeliveryQueueTests {
         try acknowledge(queue, 0...0, .accept, by: alice, at: 1)
     }
 
+    @Test func `records that become due during a round do not overtake the others`() {
+        let queue = makeQueue(records: 0)
+        for (offset, due) in [(Int64(0), Int64(20)), (100, 10), (200, 10)] {
+            queue.admit(offset, leaderEpoch: 0, dueAt: due, now: moment(0))
+        }
+        queue.advance(to: moment(10))
+        queue.startRound()
+        queue.advance(to: moment(20))
+        var order: [Int64] = []
+        while case let next = queue.offsets(.ready, atMost: 1), !next.isEmpty {
+            _ = queue.acquire(next, for: alice, session, now: moment(20))
+            order += next
+        }
+        #expect(order == [100, 200, 0])
+    }
+
+    @Test(arguments: [(Int32(-2), Int32(-1)), (-3, 0), (-10, 7)])
+    func `a reset keeps its leader epoch`(stored: Int32, epoch: Int32) {
+        var position = QueuePosition()
+        #expect(position.resetEpoch == nil)
+        position.lastLeaderEpoch = stored
+        #expect(position.resetEpoch == epoch && QueuePosition.epochAfterReset(in: epoch) == stored)
+    }
+
     @Test func `a truncation drops the entries of lost records`() {
         let queue = makeQueue(records: 100)
         _ = queue.acquire([70], for: alice, session, now: moment(0))

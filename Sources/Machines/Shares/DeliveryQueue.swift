@@ -65,6 +65,12 @@ package final class DeliveryQueue {
     package func offsets(_ state: TaskEntry.State, atMost count: Int) -> [Int64] {
         tasks.offsets(state, atMost: count)
     }
+
+    /// Until the records that are ready now have been taken, `offsets` leaves out other pages. Otherwise, when
+    /// records become due faster than they are read, low offsets would starve high ones.
+    package func startRound() { tasks.startRound() }
+    package func endRound() { tasks.endRound() }
+
     package var lockableCount: Int { max(0, rules.lockedRecordsMax - tasks.count(.acquired)) }
 
     package func takeEvents() -> QueueEvents {

@@ -227,10 +227,18 @@ package final class ShareStateShard: CoordinatorMachine {
 
     // MARK: - Queues
 
+    /// Includes the partitions that were added to a topic since a member's last heartbeat. `alter` starts them at 0.
     package func snapshots(of group: String) -> [QueueSnapshot] {
-        queues(of: group).compactMap { partition, queue in
-            guard let header = queue.header, image.topic(partition.topic) != nil else { return nil }
-            return QueueSnapshot(group: group, partition: partition, header: header, slots: queue.slots)
+        var unread = ShareQueueValue()
+        unread.nextOffset = 0
+        return Set(queues(of: group).filter { $0.value.header != nil }.map(\.key.topic)).sorted().flatMap {
+            topic in
+            (0..<(image.topic(topic)?.partitionCount ?? 0)).map { index in
+                let queue = queue(group, topic, index)
+                return QueueSnapshot(
+                    group: group, partition: TopicIDPartition(topic: topic, partition: index),
+                    header: queue?.header ?? unread, slots: queue?.header == nil ? [] : queue?.slots ?? [])
+            }
         }
     }
 

@@ -105,9 +105,14 @@ struct TaskTable {
             page(number)?.forEach { if $1.state == state, found.count < wanted { found.append($0) } }
             if found.count > before { kept.append(number) }
         }
-        for number in kept { state == .ready ? readyPages.insert(number) : failedPages.insert(number) }
-        return found
+        for number in kept { state == .ready ? readyPages.restore(number) : failedPages.restore(number) }
+        guard found.isEmpty, wanted > 0, state == .ready, readyPages.isInRound else { return found }
+        readyPages.endRound()
+        return offsets(state, atMost: countMax)
     }
+
+    mutating func startRound() { readyPages.startRound() }
+    mutating func endRound() { readyPages.endRound() }
 
     private mutating func index(_ page: TaskPage, dueAt time: Int64) {
         guard time < page.indexedDueTime else { return }
@@ -155,15 +160,25 @@ struct TaskTable {
     }
 }
 
-/// Page numbers, lowest first.
+/// Page numbers, lowest first. Those that are inserted during a round come only after it.
 private struct PageSet {
+    private(set) var isInRound: Bool = false
     private var heap: Heap<Int64> = Heap()
+    private var deferred: [Int64] = []
     private var members: Set<Int64> = []
     private var last: Int64 = -1
 
     mutating func insert(_ number: Int64) {
-        if number != last, members.insert(number).inserted { heap.insert(number) }
+        if number != last, members.insert(number).inserted {
+            isInRound ? deferred.append(number) : heap.insert(number)
+        }
         last = number
+    }
+
+    /// Undoes `popFirst`.
+    mutating func restore(_ number: Int64) {
+        members.insert(number)
+        heap.insert(number)
     }
 
     mutating func popFirst() -> Int64? {
@@ -171,6 +186,13 @@ private struct PageSet {
         members.remove(number)
         last = -1
         return number
+    }
+
+    mutating func startRound() { isInRound = true }
+
+    mutating func endRound() {
+        heap.insert(contentsOf: deferred)
+        (deferred, isInRound) = ([], false)
     }
 }
 

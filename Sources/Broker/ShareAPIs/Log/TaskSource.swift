@@ -36,6 +36,8 @@ final class TaskSource {
     private var cachedBytes: Int = 0
     private var isReadingAhead: Bool = false
     private var isRereading: Bool = false
+    /// The queue's position when no ready record was in memory. Searching again is futile until the reread ends.
+    private var emptyScanAt: Int64?
     private var pausedUntil: (ahead: Instant?, reread: Instant?) = (nil, nil)
     private var errorLine: RepeatedLine = RepeatedLine()
     private var retentionLine: RepeatedLine = RepeatedLine()
@@ -70,7 +72,7 @@ final class TaskSource {
             rereadOffsets.removeFirst()
         }
         var lacksRecords = false
-        if picker.isEmpty, rereadOffsets.isEmpty {
+        if picker.isEmpty, rereadOffsets.isEmpty, emptyScanAt != queue.position.nextOffset {
             for offset in queue.offsets(.ready, atMost: count) {
                 if offset < log.start {
                     queue.expire(offset)
@@ -82,6 +84,7 @@ final class TaskSource {
             }
         }
         if lacksRecords { startReread(log: log) }
+        if lacksRecords, isRereading, picker.isEmpty { emptyScanAt = queue.position.nextOffset }
         readAhead(log: log, demand: count)
         return picker.finish()
     }
@@ -177,7 +180,15 @@ final class TaskSource {
         isRereading = true
         let read = ScatteredRead(log.reader, offsets: offsets, bound: log.highWatermark)
         loop.work.run(read) { [self] in
-            isRereading = false
+            (isRereading, emptyScanAt) = (false, nil)
+            if read.failure != nil {
+                // Unreadable records must not hold back the others.
+                queue.endRound()
+            } else if offsets.count == Self.rereadCountMax
+                || read.found.count + read.missing.count < offsets.count
+            {
+                queue.startRound()
+            }
             if let failure = read.failure, case let until = report(failure, log.reader), read.found.isEmpty {
                 pausedUntil.reread = until
             }
