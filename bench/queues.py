@@ -21,9 +21,10 @@ from typing import Any
 
 from peers import Cluster, started
 
-# Workers, tasks per fetch, and tasks. A partition has 2,000 locks, which 200 workers must share.
-WORKLOADS = [(1, 1, 4000), (16, 1, 20_000), (200, 1, 40_000), (1, 100, 300_000), (16, 100, 1_000_000)]
-WORKLOADS += [(200, 10, 300_000)]
+# One task at a time, and the defaults of Kafka's Java client.
+MODES = [(1, "record_limit"), (500, "batch_optimized")]
+WORKLOADS = [(workers, *mode) for mode in MODES for workers in (1, 16, 200)]
+WARM_UP_SECONDS = 1
 
 
 @dataclass(frozen=True)
@@ -35,19 +36,26 @@ class Sample:
 def bench(binary: Path, cluster: Cluster, *options: object) -> list[str]:
     words = [binary, "bench", "queue", "-b", cluster.bootstrap, "--create-topic", "--delete-topic", "--json", "-"]
     words += [f"--broker-pid={pid}" for pid in cluster.pids]
-    return [str(word) for word in (*words, *options)]
+    return [str(word) for word in (*words, "--topic-config", "file.delete.delay.ms=0", *options)]
 
 
-def measure(binary: Path, cluster: Cluster, workload: tuple[int, int, int], seconds: float) -> Sample:
-    workers, per_fetch, tasks = workload
+def measure(binary: Path, cluster: Cluster, workload: tuple[int, int, str], seconds: float, rate: float) -> Sample:
+    """`rate` is the expected number of tasks per second, which sets the size of the backlog."""
+    workers, per_fetch, mode = workload
+    options = ["--workers", workers, "--max-records", per_fetch, "--acquire-mode", mode, "--duration", seconds]
+    options += ["--warmup", WARM_UP_SECONDS, "--tasks", int(1.3 * rate * (seconds + WARM_UP_SECONDS))]
     os.sync()
-    options = ["--workers", workers, "--max-records", per_fetch, "--tasks", tasks, "--duration", seconds]
-    compiling = -cluster.compiler_seconds()
-    done = subprocess.run(bench(binary, cluster, *options), stdout=subprocess.PIPE, check=True)
-    compiling += cluster.compiler_seconds()
-    result = json.loads(done.stdout)
-    # All of the command's JIT time is deducted, also that outside the measured period.
-    cpu_seconds = max(0.0, result["broker"]["cpuSeconds"] - compiling)
+    compiling: list[tuple[float, float]] = []
+    with subprocess.Popen(bench(binary, cluster, *options), stdout=subprocess.PIPE) as process:
+        while process.poll() is None:
+            compiling.append((time.time(), cluster.compiler_seconds()))
+            time.sleep(0.1)
+        result = json.loads(process.communicate()[0])
+    if process.returncode:
+        raise SystemExit(f"{process.args!r} failed")
+    start = result["startedAtMs"] / 1000
+    during = [spent for at, spent in compiling if start <= at <= start + result["seconds"]] or [0.0]
+    cpu_seconds = result["broker"]["cpuSeconds"] - max(0.0, during[-1] - during[0])
     return Sample(result["recordsPerSecond"], 1e6 * cpu_seconds / result["records"])
 
 
@@ -64,13 +72,16 @@ def backlog(options: argparse.Namespace, directory: Path) -> None:
     with ExitStack() as stack:
         clusters = [stack.enter_context(started(p, options.brokers, directory / n)) for n, p in programs.items()]
         for workload in WORKLOADS:
-            for cluster in clusters:
-                measure(options.needletail, cluster, workload, options.seconds)
-        for workload in WORKLOADS:
+            guess = 30_000 if workload[1] == 1 else 1_000_000
+            rates = [
+                measure(options.needletail, c, workload, options.seconds, guess).tasks_per_second for c in clusters
+            ]
             samples: list[list[Sample]] = [[] for _ in clusters]
             for number in range(options.rounds):
                 for side in range(len(clusters))[:: -1 if number % 2 else 1]:
-                    samples[side].append(measure(options.needletail, clusters[side], workload, options.seconds))
+                    sample = measure(options.needletail, clusters[side], workload, options.seconds, rates[side])
+                    samples[side].append(sample)
+                    rates[side] = max(rates[side], sample.tasks_per_second)
             cells = [str(workload[0]), str(workload[1])]
             for field, digits in (("tasks_per_second", 0), ("cpu_microseconds", 1)):
                 values = [[getattr(sample, field) for sample in side] for side in samples]
@@ -106,7 +117,7 @@ def main() -> None:
     parser.add_argument("--kafka", type=Path, help="the directory of a distribution of Kafka 4.2 or later")
     parser.add_argument("--brokers", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=4, help="the longest time of one run")
+    parser.add_argument("--seconds", type=float, default=4, help="the measured time of one run")
     parser.add_argument("--spread", type=int, default=60, help="seconds within which the scheduled tasks become due")
     parser.add_argument("--only", choices=["backlog", "scheduled"])
     options = parser.parse_args()

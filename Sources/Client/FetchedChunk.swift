@@ -25,6 +25,16 @@ package struct FetchedChunk: Sendable {
         self.aborted = aborted
     }
 
+    /// From a response's bytes, which may end within a batch.
+    package init(place: TopicPartition, response bytes: consuming [UInt8], from: Offset) {
+        var end = 0
+        while let header = try? BatchHeader(bytes.span.bytes, at: end), end + header.sizeInBytes <= bytes.count {
+            end += header.sizeInBytes
+        }
+        if end < bytes.count { bytes.removeLast(bytes.count - end) }
+        self.init(place: place, bytes: bytes, from: from, before: nil, highWatermark: 0)
+    }
+
     /// The offset behind all that it has.
     package var next: Offset {
         var (at, next) = (0, from)

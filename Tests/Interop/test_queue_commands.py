@@ -11,7 +11,7 @@ import pytest
 from confluent_kafka import Producer
 
 from broker import binary, eventually, needletail
-from cluster import Cluster
+from cluster import Cluster, logged
 from ensemble import is_reference
 from share_workers import DELIVER_AT, drain, now_ms, produce, share_consumer
 
@@ -21,6 +21,7 @@ PROPERTIES = {
     "group.share.min.record.lock.duration.ms": 1000,
     "share.coordinator.state.topic.num.partitions": 2,
     "offsets.topic.num.partitions": 2,
+    "group.share.min.heartbeat.interval.ms": 200,
 }
 ECHO = ("sh", "-c", "cat; echo")
 
@@ -119,6 +120,26 @@ def test_a_group_with_its_own_offset_reset_is_left_to_it(queue):
     assert queue.run("work", "--idle-exit", "0s", "--", *ECHO).stdout == ""
 
 
+@pytest.mark.parametrize("has_setting", [True, False])
+def test_the_first_tasks_of_a_re_created_topic_are_not_skipped(queue, has_setting):
+    if not has_setting:
+        queue.run("reset", "--topic", queue.name, "--to", "earliest")
+    queue.set("share.heartbeat.interval.ms=200")
+    queue.put(b"old")
+    with queue.worker("--", *ECHO) as worker:
+        assert worker.stdout.readline() == "old\n"
+        os.kill(worker.pid, signal.SIGSTOP)
+        queue.cluster.tool("topic", "delete", queue.name, "--yes")
+        queue.cluster.create(queue.name)
+        queue.put(b"new")
+        os.kill(worker.pid, signal.SIGCONT)
+        if has_setting:
+            assert worker.stdout.readline() == "new\n"
+        else:
+            assert "was re-created" in worker.communicate(timeout=20)[1]
+            assert queue.work(1, *ECHO).stdout == "new\n"
+
+
 def test_json_input_has_the_headers_and_a_large_unread_input_blocks_nothing(queue):
     queue.put(b"first", b"x" * 900_000, due={b"first": 5})
     record = json.loads(queue.work(1, "cat", options=["--format", "json"]).stdout)
@@ -130,7 +151,8 @@ def test_the_exit_code_decides_between_accept_release_and_reject(queue):
     queue.use_dead_letters()
     queue.set("share.delivery.count.limit=2")
     queue.put(b"exit 0", b"exit 65", b"exit 1", b"kill -9 $$", b"exit $((2 - NEEDLETAIL_TASK_DELIVERY_COUNT))")
-    assert "2 tasks accepted, 5 released, 1 rejected" in queue.work(8, "sh").stderr
+    report = queue.work(8, "sh").stderr
+    assert "2 tasks accepted, 5 released, 1 rejected" in report and report.count("its last attempt") == 2
     queue.expect(waiting=0, inFlight=0, dead=3, deadLettersPending=0)
     assert sorted(queue.cluster.values(f"{queue.name}.dead")[0]) == [b"exit 1", b"exit 65", b"kill -9 $$"]
 
@@ -144,6 +166,45 @@ def test_a_command_that_cannot_run_does_not_use_up_the_queue(queue, tmp_path):
     script.chmod(0o755)
     assert "cannot run" in queue.work(9, script, code=1).stderr
     assert queue.work(2, "sh", "-c", "echo $NEEDLETAIL_TASK_DELIVERY_COUNT").stdout.split() == ["3", "1"]
+
+
+def test_a_closed_output_pipe_stops_the_worker(queue):
+    queue.put(b"a", b"b")
+    with queue.worker("--", "yes") as worker:
+        worker.stdout.close()
+        assert worker.wait(20) == 1 and "has closed it" in worker.stderr.read()
+    assert queue.status().items() >= {"waiting": 2, "dead": 0}.items()
+
+
+def test_an_idle_worker_exits_when_its_topic_is_deleted(queue):
+    queue.put(b"a")
+    with queue.worker("--idle-exit", "1s", "--", *ECHO) as worker:
+        assert worker.stdout.readline() == "a\n"
+        queue.expect(inFlight=0)
+        queue.cluster.tool("topic", "delete", queue.name, "--yes")
+        assert worker.wait(20) == 0
+
+
+def test_an_unusable_dead_letter_topic_is_reported_and_keeps_the_task_pending(queue):
+    cluster = queue.cluster
+    cluster.tool("config", "set", "--topic", queue.name, "errors.deadletterqueue.group.enable=true")
+    queue.set(f"errors.deadletterqueue.topic.name={queue.name}")
+    queue.put(b"a")
+    assert "reads its own dead-letter topic" in queue.work(1, "sh", "-c", "exit 65").stderr
+    eventually(lambda: logged(cluster.servers[0], queue.name, "reads its own dead-letter topic"))
+    assert f"{queue.name} has 1 failed task" in cluster.tool("queue", "list")
+    queue.set("errors.deadletterqueue.topic.name=typo")
+    assert "typo does not exist" in queue.run("describe").stdout
+    assert cluster.values(queue.name)[0] == [b"a"]
+
+
+def test_the_tasks_of_an_added_partition_count_before_a_worker_returns(queue):
+    queue.run("reset", "--topic", queue.name, "--to", "earliest")
+    queue.cluster.tool("topic", "alter", queue.name, "--partitions", 2)
+    queue.cluster.write(queue.name, {1: [b"a", b"b"]})
+    queue.expect(waiting=2)
+    assert "up to 2 unfinished tasks" in queue.run("reset", "--to", "latest", code=1).stderr
+    assert queue.work(2, *ECHO).stdout == "a\nb\n"
 
 
 def test_a_timeout_kills_the_command_with_its_children(queue):
@@ -179,7 +240,7 @@ def test_the_first_signal_finishes_the_running_task_and_the_second_releases_it(q
 def test_a_worker_that_lost_its_lock_does_not_acknowledge_the_next_holders_task(queue, tmp_path):
     queue.set("share.record.lock.duration.ms=1000")
     queue.put(b"a")
-    with queue.worker("-n", 1, "--", *waiting_for(tmp_path / "go")) as worker:
+    with queue.worker("-c", 1, "--", *waiting_for(tmp_path / "go")) as worker:
         assert worker.stdout.readline() == "a\n"
         os.kill(worker.pid, signal.SIGSTOP)
         queue.work(1, "false")
@@ -268,6 +329,16 @@ def test_redrive_skips_foreign_forged_repeated_and_lost_letters(queue):
     assert producer.flush(20) == 0
     assert queue.redrive(code=1) == (1, 3)
     assert cluster.values(queue.name)[0] == [b"kept", b"kept"] and not cluster.values(other.name).get(0)
+
+
+def test_redrive_compresses_a_large_task_and_skips_one_that_still_does_not_fit(queue):
+    queue.use_dead_letters(copies=False)
+    values = [b"first", b"x" * 500_000, os.urandom(100_000), b"last"]
+    queue.put(*values)
+    queue.reject(4)
+    queue.cluster.tool("config", "set", "--topic", queue.name, "max.message.bytes=50000")
+    assert [queue.redrive(code=1), queue.redrive()] == [(3, 1), (0, 0)]
+    assert sorted(queue.cluster.values(queue.name)[0][4:]) == [b"first", b"last", values[1]]
 
 
 def test_redrive_into_a_compacted_topic_needs_a_flag(cluster):

@@ -12,6 +12,8 @@ package struct ShareClient: ClientMachine, Sendable {
         package let topics: [String]
         /// The acquire mode record_limit (KIP-1206). Without it, Kafka locks whole batches.
         package var limitsRecords: Bool = true
+        /// Nothing is fetched from a topic with another id, where a first fetch would fix the group's start.
+        package var onlyTopicID: TopicID?
 
         package init(group: String, memberID: String, topics: [String]) {
             (self.group, self.memberID, self.topics) = (group, memberID, topics)
@@ -39,6 +41,7 @@ package struct ShareClient: ClientMachine, Sendable {
     private var sessions: [(broker: BrokerID, session: LeaderSession)] = []
     /// The assigned partitions by leader.
     private var led: [BrokerID: [SharePartitionID]] = [:]
+    private var lacksLeaders: Bool = false
     private var lastFetched: Int = 0
     private var deliveries: [ShareDelivery] = []
     private var fetchProblem: ClientError?
@@ -57,15 +60,18 @@ package struct ShareClient: ClientMachine, Sendable {
     package var failure: ClientError? { membership.failure ?? fetchFailure }
     /// Why the client is retrying.
     package var problem: ClientError? {
-        let lacksLeaders = !membership.assignment.isEmpty && led.isEmpty
-        return membership.problem ?? (lacksLeaders ? .broker(.leaderNotAvailable, nil) : fetchProblem)
+        membership.problem ?? (lacksLeaders ? .broker(.leaderNotAvailable, nil) : fetchProblem)
     }
     package var isAssigned: Bool { !led.isEmpty }
     /// Every leader has been asked since the last delivery, and none had a record.
-    package var isDrained: Bool { isAssigned && emptyFetchCount >= led.count }
+    package var isDrained: Bool { isAssigned && !lacksLeaders && emptyFetchCount >= led.count }
     /// No acknowledgement is unfinished and no record is on its way.
     package var isIdle: Bool {
         pending.isEmpty && deliveries.isEmpty && sessions.allSatisfy { $0.session.inFlight == nil }
+    }
+    /// The group has a topic other than `onlyTopicID`.
+    package var hasOtherTopic: Bool {
+        membership.assignment.contains { $0.topic != settings.onlyTopicID ?? $0.topic }
     }
     package var isClosed: Bool { membership.hasLeft }
 
@@ -176,8 +182,10 @@ package struct ShareClient: ClientMachine, Sendable {
 
     private mutating func findLeaders() {
         let view = cluster.view
-        led = Dictionary(grouping: membership.assignment) { Self.leader(of: $0, in: view) }
-        if led.removeValue(forKey: .none) != nil { cluster.refresh() }
+        let wanted = membership.assignment.filter { $0.topic == settings.onlyTopicID ?? $0.topic }
+        led = Dictionary(grouping: wanted) { Self.leader(of: $0, in: view) }
+        lacksLeaders = led.removeValue(forKey: .none) != nil
+        if lacksLeaders { cluster.refresh() }
         for broker in view.brokers.keys.sorted() where !sessions.contains(where: { $0.broker == broker }) {
             sessions.append((broker, LeaderSession(settings)))
         }
@@ -240,7 +248,11 @@ package struct ShareClient: ClientMachine, Sendable {
             return sessions[index].session.fetch(
                 assigned, recordsMax: 0, waitMs: 0, acknowledging: [], at: now)
         }
-        if mayFetch, entries.allSatisfy({ $0.value.kind != .renew && assigned.contains($0.value.partition) })
+        // Retries go one by one, so they must not wait for records.
+        if mayFetch,
+            entries.allSatisfy({
+                $0.value.kind != .renew && !$0.goesAlone && assigned.contains($0.value.partition)
+            })
         {
             return sessions[index].session.fetch(
                 assigned, recordsMax: demand, waitMs: waitMs, acknowledging: entries, at: now)

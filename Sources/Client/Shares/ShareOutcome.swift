@@ -29,23 +29,26 @@ struct ShareOutcome {
                 acknowledgeErrors[partition] = Self.error(
                     part.acknowledgeErrorCode, part.acknowledgeErrorMessage)
                 if let error = Self.error(part.errorCode, part.errorMessage) { fetchErrors.append(error) }
-                let acquired = part.acquiredRecords.filter { (0...$0.lastOffset).contains($0.firstOffset) }
-                    .map {
-                        ShareDelivery.Acquired(
-                            offsets: $0.firstOffset...$0.lastOffset, deliveryCount: $0.deliveryCount)
-                    }
+                let acquired = part.acquiredRecords.filter(Self.isValid).map {
+                    ShareDelivery.Acquired(
+                        offsets: $0.firstOffset...$0.lastOffset, deliveryCount: $0.deliveryCount)
+                }
                 guard let first = acquired.first else { continue }
                 let chunk = FetchedChunk(
                     place: TopicPartition(
                         topic: view.name(of: topic.topicId) ?? "", partition: part.partitionIndex),
-                    bytes: part.records ?? [], from: Offset(first.offsets.lowerBound), before: nil,
-                    highWatermark: 0)
+                    response: part.records ?? [], from: Offset(first.offsets.lowerBound))
                 deliveries.append(
                     ShareDelivery(
                         partition: partition, acquired: acquired, chunk: chunk,
                         lockMs: Int64(response.acquisitionLockTimeoutMs)))
             }
         }
+    }
+
+    private static func isValid(_ range: ShareFetchResponse.AcquiredRecords) -> Bool {
+        range.firstOffset >= 0 && range.firstOffset <= range.lastOffset && range.lastOffset < .max
+            && range.lastOffset - range.firstOffset < Int32.max
     }
 
     private static func error(_ code: Int16, _ message: String?) -> ClientError? {

@@ -10,6 +10,8 @@ package final class QueueProgress {
     /// Unix time in milliseconds of the last scheduled task. Nil if tasks are not scheduled.
     let lastDueMs: Int64?
     private(set) var remainingCount: Int
+    /// Delivered, and not confirmed yet.
+    var heldCount: Int = 0
     private var stalledAt: Instant = .distantFuture
 
     package init(taskCount: Int, lastDueMs: Int64?) {
@@ -80,7 +82,8 @@ package final class QueueLoad: ClientMachine {
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         collect(at: now)
-        if isRunning { client.demand = isDone ? 0 : recordsMax }
+        // The last accepts must not travel with a fetch, which would wait for records.
+        if isRunning { client.demand = progress.remainingCount > progress.heldCount ? recordsMax : 0 }
         let effects = client.step(event, at: now)
         tally.requests = client.requestCount - requestsBefore
         if !isDone, let failure = client.failure {
@@ -103,6 +106,7 @@ package final class QueueLoad: ClientMachine {
                 continue
             }
             let (count, since) = (acknowledgement.offsets.count, unconfirmed.remove(at: index).at)
+            progress.heldCount -= count
             if let error {
                 tally.failed("\(error)", records: count)
                 continue
@@ -113,6 +117,7 @@ package final class QueueLoad: ClientMachine {
             if progress.lastDueMs == nil { tally.took(now - since, count: count) }
         }
         for delivery in client.takeDeliveries() {
+            progress.heldCount += delivery.count
             tally.batchBytes += delivery.chunk.bytes.count
             if progress.lastDueMs != nil { measureLateness(of: delivery) }
             for range in delivery.acquired {

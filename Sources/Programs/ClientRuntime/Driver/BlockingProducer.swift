@@ -1,4 +1,5 @@
 package import Client
+package import Records
 package import TLS
 import Vocabulary
 
@@ -12,9 +13,10 @@ package final class BlockingProducer {
     private let driver: SocketDriver<ProducerClient>
     private let timeoutMs: Int64
 
-    package init(cluster: Cluster.Settings, batchBytes: Int, tls: TLSContext?) {
+    package init(cluster: Cluster.Settings, batchBytes: Int, codec: Codec, tls: TLSContext?) {
         var settings = Producer.Settings()
         (settings.batchBytes, settings.awaitsFirstAcknowledgement) = (batchBytes, true)
+        settings.codec = codec
         // Batches are sent when they are full or flushed, so their size does not depend on timing.
         (settings.lingerMs, settings.deliveryTimeoutMs) = (1000, 1000 + cluster.requestTimeoutMs)
         timeoutMs = cluster.requestTimeoutMs
@@ -24,14 +26,16 @@ package final class BlockingProducer {
     package var isInterrupted: Bool { driver.isInterrupted }
 
     /// Returns once all records are acknowledged. After an error, some of them may have been written.
-    package func send(_ records: [RecordToSend], to topic: String) throws(SendError) {
+    /// - Returns: the indexes of the records that are too large for the topic.
+    package func send(_ records: [RecordToSend], to topic: String) throws(SendError) -> [Int] {
+        var tooLarge: [Int] = []
         var remaining = records[...]
         let limit = now().adding(milliseconds: timeoutMs)
         while !remaining.isEmpty || !driver.machines[0].producer.isEmpty {
             var admission = Producer.Admission.accepted
             driver.perform(0) { client, now in
                 while let record = remaining.first {
-                    admission = client.append(record, to: topic, id: 0, at: now)
+                    admission = client.append(record, to: topic, id: remaining.startIndex, at: now)
                     guard admission == .accepted else { break }
                     remaining.removeFirst()
                 }
@@ -44,11 +48,16 @@ package final class BlockingProducer {
                 if driver.isInterrupted { throw .interrupted }
             }
             driver.turn(until: now().adding(milliseconds: 100))
-            if let error = driver.with(0, { client, _ in client.takeReports() }).compactMap(\.error).first {
-                throw .failed(topic: topic, error)
+            for report in driver.with(0, { client, _ in client.takeReports() }) {
+                switch report.error {
+                case nil: break
+                case .broker(.messageTooLarge, _), .broker(.recordListTooLarge, _): tooLarge += report.ids
+                case let error?: throw .failed(topic: topic, error)
+                }
             }
             // The first interrupt lets these records finish, so that the caller knows what was written.
             if driver.interruptCount > 1 { throw .interrupted }
         }
+        return tooLarge.sorted()
     }
 }

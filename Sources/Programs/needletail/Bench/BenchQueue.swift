@@ -85,7 +85,9 @@ struct BenchQueue: ParsableCommand {
             connection, clientID: "needletail-bench", batchBytes: batchBytes.bytes)
         var source = QueueTasks(count: tasks, recordBytes: recordSize.bytes, dueMs: dueMs)
         while case let records = source.next(), !records.isEmpty {
-            try producer.sendOrExit(records, to: topic)
+            guard try producer.sendOrExit(records, to: topic).isEmpty else {
+                throw Failure.failed("the tasks exceed the topic's max.message.bytes; lower --record-size")
+            }
             if producer.isInterrupted { throw ExitCode(130) }
         }
         if let dueMs, wallClock().milliseconds > dueMs.lowerBound {

@@ -31,7 +31,9 @@ class CoordinatorSession {
             }
         }
         let error = ErrorCode.of(response.coordinators.first?.errorCode ?? response.errorCode)
-        if error.isAuthorizationFailure { throw ClientError.broker(error, nil) }
+        if error.isAuthorizationFailure {
+            throw Failure.failed("\(kind == .groups ? "group" : "transactional id") \(name): \(brokerProblem(error, nil))")
+        }
         let id = BrokerID(response.coordinators.first?.nodeId ?? response.nodeId)
         coordinators[name] = id
         return id

@@ -12,6 +12,7 @@ struct DeadLetter {
     }
 
     static let topicSetting: String = "errors.deadletterqueue.topic.name"
+    static let enableSetting: String = "errors.deadletterqueue.group.enable"
     private static let prefix: [UInt8] = Array("__dlq.errors.".utf8)
 
     let origin: Origin

@@ -32,17 +32,7 @@ final class PartitionReader {
             throw Failure.failed(
                 "\(place): \(brokerProblem(.of(part.errorCode), nil, needs: "read on the topic"))")
         }
-        var bytes = part.records ?? []
-        // A response may end within a batch.
-        var end = 0
-        while let header = try? BatchHeader(bytes.span.bytes, at: end),
-            end + header.sizeInBytes <= bytes.count
-        {
-            end += header.sizeInBytes
-        }
-        bytes.removeLast(bytes.count - end)
-        let chunk = FetchedChunk(
-            place: place, bytes: bytes, from: Offset(offset), before: nil, highWatermark: 0)
+        let chunk = FetchedChunk(place: place, response: part.records ?? [], from: Offset(offset))
         var page: Page = ([], chunk.next.value)
         do throws(RecordError) {
             try chunk.forEachRecord { record, payload in

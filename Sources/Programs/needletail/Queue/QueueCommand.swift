@@ -38,7 +38,7 @@ struct QueueList: ParsableCommand {
     func run() throws {
         let queues = try QueueSession(connection)
         var rows = [["group", "topic", "workers"] + QueueCounts.columns]
-        var failed = false
+        var (failed, warnings) = (false, [String]())
         for name in try queues.names() {
             // A group that cannot be described has printed its error, and must not hide the others.
             guard let (group, partitions) = try? (queues.describe(name), queues.partitions(of: name)) else {
@@ -56,6 +56,10 @@ struct QueueList: ParsableCommand {
                 }
                 let counts = QueueCounts.sum(of: partitions)
                 rows.append([name, topic ?? "-", "\(workers)"] + QueueCounts.cells(counts))
+                if let pending = counts?.deadLettersPending, pending > 0 {
+                    warnings.append(
+                        "\(name) has \(count(Int(pending), "failed task")) without a dead letter yet")
+                }
                 guard json else { continue }
                 let head: [(String, JSON)] = [
                     ("group", .string(name)), ("topic", topic.map(JSON.string) ?? .null),
@@ -65,6 +69,9 @@ struct QueueList: ParsableCommand {
             }
         }
         if !json, rows.count > 1 { printTable(rows) }
+        for warning in warnings where !json {
+            complain("warning: \(warning); run 'needletail queue describe'")
+        }
         if failed { throw ExitCode.failure }
         if !json, rows.count == 1 { complain("no share groups found") }
     }
@@ -104,6 +111,11 @@ struct QueueDescribe: ParsableCommand {
                 [["topic", "partition", "start", "end", "lag"] + QueueCounts.columns] + rows, indent: 2)
         }
         if let total = QueueCounts.sum(of: partitions) { printNotes(total) }
+        if let topic = settings?.first(where: { $0.key == DeadLetter.topicSetting })?.value, !topic.isEmpty,
+            let problem = try queues.problem(ofDeadLetterTopic: topic, reading: partitions.map(\.place.topic))
+        {
+            print("  \(problem)")
+        }
         if group.members.isEmpty { return }
         printTable(
             [["worker", "client", "host"]] + group.members.map { [$0.id, $0.client, $0.host] }, indent: 2)

@@ -28,7 +28,7 @@ struct QueueRedrive: ParsableCommand {
             "Start at earliest, an offset, a time or ago:AGE in the dead-letter topic. (default: after the last run)",
             valueName: "position"), transform: LogPosition.init(argument:))
     var from: LogPosition?
-    @Option(name: [.customShort("n"), .long], help: "Redrive at most this many tasks.") var count: Int?
+    @Option(name: [.short, .long], help: "Redrive at most this many tasks.") var count: Int?
     @Flag(help: "Allow compacted topics, where a redriven task replaces its key's newer value.")
     var allowCompacted: Bool = false
     @Flag(help: "Count the tasks without producing them.") var dryRun: Bool = false
@@ -55,7 +55,12 @@ struct QueueRedrive: ParsableCommand {
             throw error
         }
         report(redrive, source)
-        if redrive.skippedCount > 0 { throw ExitCode.failure }
+        if redrive.skippedCount == 0 { return }
+        if !dryRun {
+            complain(
+                "later runs continue after the skipped letters; to try one again, pass its offset to --from")
+        }
+        throw ExitCode.failure
     }
 
     private func report(_ redrive: Redrive, _ source: String) {

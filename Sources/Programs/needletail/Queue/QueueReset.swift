@@ -50,22 +50,24 @@ struct QueueReset: ParsableCommand {
         let offsets = try lookup.locate(to, in: try lookup.partitions(of: topics, numbers: partition)).map {
             ($0.place, min(max($0.offset, $0.start), $0.end))
         }
-        let skipping = offsets.filter { place, offset in
-            current[place].map { $0.startOffset ?? .max < offset && $0.lag != 0 } ?? false
+        // The counts do not say which of the offsets in between are finished.
+        let droppedMax = offsets.reduce(0) { sum, change in
+            guard let known = current[change.0], let start = known.startOffset else { return sum }
+            return sum + Int(max(0, min(change.1 - start, known.lag ?? .max)))
         }
-        let warning = "the reset drops unfinished tasks in \(count(skipping.count, "partition"))"
+        let warning = "the reset drops up to \(count(droppedMax, "unfinished task"))"
         if !dryRun {
             if group?.members.isEmpty == false {
                 throw Failure.failed(groupProblem(name, .nonEmptyGroup, nil))
             }
-            if !skipping.isEmpty, !dropUnfinished {
+            if droppedMax > 0, !dropUnfinished {
                 throw Failure.failed(
-                    "\(warning); see them with --dry-run, and pass --drop-unfinished to proceed")
+                    "\(warning); pass --drop-unfinished to proceed")
             }
             try queues.reset(name, to: offsets)
         }
         show(offsets.map { ($0, current[$0]?.startOffset, $1) })
-        if dryRun, !skipping.isEmpty { complain("warning: \(warning)") }
+        if dryRun, droppedMax > 0 { complain("warning: \(warning)") }
         if dryRun, !json { complain("dry run; nothing was changed") }
     }
 

@@ -63,6 +63,47 @@ final class QueueSession {
         try configs(of: .group(group))?.filter { !$0.isDefault }.reduce(into: [:]) { $0[$1.name] = $1.value }
     }
 
+    /// Nil if the client may not read the group's settings.
+    func deliveryLimit(of group: String) throws -> Int16? {
+        try configs(of: .group(group))?.first { $0.name == "share.delivery.count.limit" }?.value.flatMap {
+            Int16($0)
+        }
+    }
+
+    /// Why the topic cannot take dead letters, as far as the client can tell.
+    func problem(ofDeadLetterTopic topic: String, reading sources: [String]) throws -> String? {
+        if sources.contains(topic) {
+            return "the group reads its own dead-letter topic \(topic); choose another"
+        }
+        let error = try asking { try session.refresh(topics: [topic]) }.topics[topic]?.error
+        if error == .unknownTopicOrPartition {
+            return
+                "the dead-letter topic \(topic) does not exist; create it with --config \(DeadLetter.enableSetting)=true"
+        }
+        guard error == ErrorCode.none, let configs = try configs(of: .topic(topic)) else { return nil }
+        if configs.contains(where: {
+            $0.name == DeadLetter.enableSetting && $0.value?.lowercased() == "false"
+        }) {
+            return "the dead-letter topic \(topic) needs \(DeadLetter.enableSetting)=true"
+        }
+        return try isCompacted(topic) == true ? "the dead-letter topic \(topic) must not be compacted" : nil
+    }
+
+    /// - Returns: false if the client may not change the group's settings.
+    func set(_ name: String, to value: String, for group: String) throws -> Bool {
+        var (request, config) = (
+            IncrementalAlterConfigsRequest(), IncrementalAlterConfigsRequest.AlterableConfig()
+        )
+        var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()
+        (config.name, config.value) = (name, value)
+        (resource.resourceType, resource.resourceName) = (
+            ConfigTarget.group(group).resource.kind.rawValue, group
+        )
+        resource.configs = [config]
+        request.resources = [resource]
+        return try asking { try session.call(request, to: .any) }.responses.first?.errorCode == 0
+    }
+
     /// Nil if the client may not read the topic's settings.
     func isCompacted(_ topic: String) throws -> Bool? {
         try configs(of: .topic(topic)).map { configs in

@@ -33,12 +33,14 @@ struct QueueWork: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(name: .shortAndLong, help: "The share group. (default: the topic's name)") var group: String?
     @Option(name: [.customShort("j"), .long], help: "How many commands run at once.") var concurrency: Int = 1
-    @Option(help: "The command's input: the value, or the record as 'consume --format json' prints it.")
+    @Option(
+        name: .shortAndLong,
+        help: "The command's input: the value, or the record as 'consume --format json' prints it.")
     var format: Input = .value
     @Option(help: "Kill a command after this long, and release its task.") var timeout: TimeSpan?
     @Option(help: ArgumentHelp("The exit code that rejects a task.", valueName: "code")) var rejectCode:
         Int32 = 65
-    @Option(name: [.customShort("n"), .long], help: "Exit after running the command this many times.")
+    @Option(name: [.short, .long], help: "Exit after running the command this many times.")
     var count: Int?
     @Option(help: "Exit once the queue has had no task for this long.") var idleExit: TimeSpan?
     @Flag(name: .shortAndLong, help: "Report only errors and warnings.") var quiet: Bool = false
@@ -60,40 +62,82 @@ struct QueueWork: ParsableCommand {
         }
         try connection.target().allow(.change)
         let group = group ?? topic
-        try prepare(group)
+        var settings = ShareClient.Settings(group: group, topic: topic)
+        let deliveryLimit: Int16?
+        do {
+            let queues = try QueueSession(connection)
+            (settings.onlyTopicID, deliveryLimit) = (
+                try prepare(group, queues), try queues.deliveryLimit(of: group)
+            )
+        }
         let client = ShareClient(
-            cluster: try connection.settings(clientID: "needletail-work"),
-            share: ShareClient.Settings(group: group, topic: topic))
+            cluster: try connection.settings(clientID: "needletail-work"), share: settings)
         let driver = SocketDriver([client], tls: try connection.config.load().kafkaTLS)
-        try QueueWorker(self, group: group, path: path, driver: driver).run()
+        let pool = TaskPool(self, path: path, deliveryLimit: deliveryLimit, driver: driver)
+        try QueueWorker(self, group: group, pool: pool, driver: driver).run()
     }
 
     /// Kafka's default for a new group is to skip the existing records, which here are the backlog of tasks.
-    private func prepare(_ group: String) throws {
-        let queues = try QueueSession(connection)
-        let lookup = OffsetLookup(queues.session)
-        let places = try lookup.partitions(of: [topic], numbers: [])
+    /// - Returns: the topic's id, if the group would skip the first tasks of a re-created topic.
+    private func prepare(_ group: String, _ queues: QueueSession) throws -> TopicID? {
+        let places = try OffsetLookup(queues.session).partitions(of: [topic], numbers: [])
+        let topicID = queues.session.view.topics[topic]?.id
         let settings = try queues.settings(of: group)
-        func isNew() throws -> Bool { try !queues.partitions(of: group).contains { $0.place.topic == topic } }
-        if settings?["share.auto.offset.reset"] == nil, try isNew() {
-            let starts = try lookup.locate(.earliest, in: places).map { ($0.place, $0.offset) }
-            switch try queues.setOffsets(of: group, to: starts) {
-            case nil: break
-            case .broker(.nonEmptyGroup, _):
-                guard try isNew() else { break }
-                throw Failure.failed(
-                    "group \(group) is active on other topics, and would skip the existing tasks of \(topic); choose "
-                        + "its start with 'needletail config set --group \(Escape.shellWord(group)) "
-                        + "share.auto.offset.reset=earliest', or use another --group")
-            case .broker(.groupIdNotFound, _):
-                throw Failure.failed("group \(group) is a consumer group; choose another name with --group")
-            case let error?: throw Failure.failed(queueProblem(group, error))
+        var hasStart = settings?[Self.startSetting] != nil
+        if !hasStart {
+            let isNew = try queues.describe(group) == nil
+            // Unlike the setting, the offsets apply at once.
+            try startAtOldest(group, in: places, queues, knowsSettings: settings != nil)
+            if isNew {
+                hasStart = try queues.set(Self.startSetting, to: "earliest", for: group)
             }
         }
-        if let settings, settings[DeadLetter.topicSetting]?.isEmpty != false, !quiet {
+        if let name = settings?[DeadLetter.topicSetting], !name.isEmpty {
+            if let problem = try queues.problem(ofDeadLetterTopic: name, reading: [topic]) {
+                complain("warning: \(problem)")
+            }
+        } else if settings != nil, !quiet {
             complain(
                 "note: group \(group) has no \(DeadLetter.topicSetting), so tasks that keep failing are dropped"
             )
         }
+        return hasStart ? nil : topicID
+    }
+
+    private func startAtOldest(
+        _ group: String, in places: [TopicPartition], _ queues: QueueSession, knowsSettings: Bool
+    ) throws {
+        func unread() throws -> [TopicPartition] {
+            let known = try queues.partitions(of: group).filter { $0.place.topic == topic }
+            return known.isEmpty
+                ? places : known.filter { $0.startOffset == nil }.map(\.place).filter(Set(places).contains)
+        }
+        let starts = try OffsetLookup(queues.session).locate(.earliest, in: try unread()).map {
+            ($0.place, $0.offset)
+        }
+        if starts.isEmpty { return }
+        guard knowsSettings else {
+            throw Failure.failed(
+                "cannot tell where group \(group) starts (needs describe-configs on the group); grant that, or run "
+                    + "'needletail queue reset \(Escape.shellWord(group)) --topic \(topic) --to earliest' once"
+            )
+        }
+        switch try queues.setOffsets(of: group, to: starts) {
+        case nil: break
+        case .broker(.nonEmptyGroup, _):
+            if try unread().isEmpty { return }
+            throw Failure.failed(
+                "group \(group) has other members, and would skip the existing tasks of \(topic); \(Self.startRemedy(group))"
+            )
+        case .broker(.groupIdNotFound, _):
+            throw Failure.failed("group \(group) is a consumer group; choose another name with --group")
+        case let error?: throw Failure.failed(queueProblem(group, error))
+        }
+    }
+
+    private static let startSetting: String = "share.auto.offset.reset"
+
+    static func startRemedy(_ group: String) -> String {
+        "run 'needletail config set --group \(Escape.shellWord(group)) \(startSetting)=earliest', and start again"
     }
 }

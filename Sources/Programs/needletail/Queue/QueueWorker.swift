@@ -22,12 +22,16 @@ final class QueueWorker {
     private var isStopping: Bool = false
     private var abandonAt: Instant = .distantFuture
 
-    init(_ options: QueueWork, group: String, path: String, driver: SocketDriver<ShareClient>) {
-        (self.options, self.group, self.driver) = (options, group, driver)
-        pool = TaskPool(options, path: path, driver: driver)
+    init(_ options: QueueWork, group: String, pool: TaskPool, driver: SocketDriver<ShareClient>) {
+        (self.options, self.group, self.pool, self.driver) = (options, group, pool, driver)
     }
 
     private var client: ShareClient { driver.machines[0] }
+
+    private var isTopicMissing: Bool {
+        client.cluster.view.topics[options.topic]?.error == .unknownTopicOrPartition
+    }
+    private var isQueueEmpty: Bool { isTopicMissing || client.isDrained && client.problem == nil }
 
     func run() throws {
         while true {
@@ -59,7 +63,11 @@ final class QueueWorker {
         }
         for result in results { record(result) }
         var acknowledgements = deliveries.flatMap(admit)
-        failure = failure ?? driver.refusal(client.cluster) ?? client.failure.map { queueProblem(group, $0) }
+        failure = failure ?? driver.refusal(client.cluster) ?? client.failure.map(explain)
+        if failure == nil, client.hasOtherTopic {
+            failure =
+                "topic \(options.topic) was re-created, and its first tasks would be skipped; \(QueueWork.startRemedy(group))"
+        }
         if driver.interruptCount > 1 {
             pool.killAll()
             abandonAt = min(abandonAt, now().adding(milliseconds: Self.graceMs))
@@ -67,7 +75,7 @@ final class QueueWorker {
         // A task that arrives after the first signal still runs, because a release would cost it an attempt.
         acknowledgements += pool.advance(startsCommands: driver.interruptCount <= 1)
         failure = failure ?? pool.failure
-        if pool.count > 0 || !client.isDrained || client.problem != nil { busyAt = now() }
+        if pool.count > 0 || !isQueueEmpty { busyAt = now() }
         updateStopping()
         reportOutage()
         let remaining = options.count.map { $0 - receivedCount } ?? .max
@@ -78,10 +86,20 @@ final class QueueWorker {
         }
     }
 
+    private func explain(_ error: ClientError) -> String {
+        switch error {
+        case .broker(.topicAuthorizationFailed, _):
+            "topic \(options.topic): \(error.explained(needs: "read on the topic"))"
+        case .broker(.groupAuthorizationFailed, _):
+            "group \(group): \(error.explained(needs: "read on the group"))"
+        default: queueProblem(group, error)
+        }
+    }
+
     private func updateStopping() {
         if isStopping { return }
         let isIdle = options.idleExit.map {
-            client.isDrained && now() >= busyAt.adding(milliseconds: $0.milliseconds)
+            isQueueEmpty && now() >= busyAt.adding(milliseconds: $0.milliseconds)
         }
         let isDone = receivedCount >= options.count ?? .max || (isIdle == true && pool.count == 0)
         isStopping = isDone || failure != nil || driver.isInterrupted
@@ -135,13 +153,17 @@ final class QueueWorker {
     }
 
     private func reportOutage() {
-        guard let problem = client.problem, failure == nil else {
-            if outage?.isReported == true, failure == nil { complain("group \(group) is available again") }
+        let problem =
+            isTopicMissing
+            ? "topic \(options.topic) does not exist any more; waiting for it"
+            : client.problem.map { "group \(group) is unavailable (\($0)); retrying" }
+        guard let problem, failure == nil else {
+            if outage?.isReported == true, failure == nil { complain("the queue is available again") }
             return outage = nil
         }
         let (since, wasReported) = outage ?? (now(), false)
         let isLong = now() >= since.adding(milliseconds: Self.graceMs)
-        if isLong, !wasReported { complain("warning: group \(group) is unavailable (\(problem)); retrying") }
+        if isLong, !wasReported { complain("warning: \(problem)") }
         outage = (since, isLong)
     }
 }

@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import Records
 import Vocabulary
 
 /// One run of `queue redrive`. It commits its position only after the tasks are acknowledged, so it loses none.
@@ -62,7 +63,7 @@ final class Redrive {
             guard let page = try reader.page(of: place, from: next), page.next > next else {
                 throw Failure.failed("\(place) no longer has offset \(next); run the command again")
             }
-            var tasks: [String: [RecordToSend]] = [:]
+            var tasks: [String: [(letter: String, record: RecordToSend)]] = [:]
             var (taskCount, byteCount) = (0, 0)
             next = min(page.next, offsets.upperBound)
             for (offset, record) in page.records where offset < offsets.upperBound {
@@ -73,23 +74,34 @@ final class Redrive {
                 guard let letter = DeadLetter(record, of: options.name), seen.insert(letter.origin).inserted,
                     let task = try task(of: letter, named: "\(place)@\(offset)")
                 else { continue }
-                tasks[letter.origin.place.topic, default: []].append(letter.redriven(task))
+                tasks[letter.origin.place.topic, default: []].append(
+                    ("\(place)@\(offset)", letter.redriven(task)))
                 taskCount += 1
                 byteCount += (task.key?.count ?? 0) + (task.value?.count ?? 0)
             }
-            for (topic, records) in tasks.sorted(by: { $0.key < $1.key }) {
-                if !options.dryRun { try producer.sendOrExit(records, to: topic) }
-                redrivenCount += records.count
-            }
+            for (topic, tasks) in tasks.sorted(by: { $0.key < $1.key }) { try produce(tasks, to: topic) }
             try commit(next, in: place)
             if producer.isInterrupted { throw ExitCode(130) }
         }
     }
 
+    private func produce(_ tasks: [(letter: String, record: RecordToSend)], to topic: String) throws {
+        var rest =
+            options.dryRun ? [] : try producer.sendOrExit(tasks.map(\.record), to: topic).map { tasks[$0] }
+        if !rest.isEmpty {
+            // The original may have fitted because it was compressed.
+            let compressing = try BlockingProducer(
+                options.connection, clientID: "needletail-redrive", batchBytes: 16 << 10, codec: .gzip)
+            rest = try compressing.sendOrExit(rest.map(\.record), to: topic).map { rest[$0] }
+        }
+        for task in rest { _ = skip(task.letter, "the task exceeds max.message.bytes of \(topic)") }
+        redrivenCount += tasks.count - rest.count
+    }
+
     private func task(of letter: DeadLetter, named name: String) throws -> RecordToSend? {
         let origin = letter.origin
         guard targets.contains(origin.place) else {
-            return skip(name, "\(origin.place) is not a partition of the group")
+            return skip(name, "\(origin.place) is not a partition of the group; start a worker on it")
         }
         try checkTarget(origin.place.topic)
         if let task = letter.task { return task }

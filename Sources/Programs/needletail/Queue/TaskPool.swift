@@ -1,5 +1,6 @@
 import Client
 import ClientRuntime
+import Glibc
 import Vocabulary
 
 /// The tasks that a worker holds: runs their commands, and says what to acknowledge and renew.
@@ -19,11 +20,12 @@ final class TaskPool {
     private(set) var failure: String?
     private let options: QueueWork
     private let path: String
+    private let deliveryLimit: Int16?
     private let driver: SocketDriver<ShareClient>
     private var held: [Held] = []
 
-    init(_ options: QueueWork, path: String, driver: SocketDriver<ShareClient>) {
-        (self.options, self.path, self.driver) = (options, path, driver)
+    init(_ options: QueueWork, path: String, deliveryLimit: Int16?, driver: SocketDriver<ShareClient>) {
+        (self.options, self.path, self.deliveryLimit, self.driver) = (options, path, deliveryLimit, driver)
     }
 
     var count: Int { held.count }
@@ -92,7 +94,9 @@ final class TaskPool {
                 held[index].killAt = now().adding(milliseconds: timeout.milliseconds)
             }
         } catch {
-            failure = "cannot run \(options.command[0]): \(describe(error.code))"
+            let hint =
+                error.code == ENOENT ? "; check that it and the interpreter on its first line exist" : ""
+            failure = "cannot run \(options.command[0]): \(describe(error.code))\(hint)"
         }
     }
 
@@ -100,6 +104,12 @@ final class TaskPool {
         guard held[index].killReason == nil, let process = held[index].process else { return }
         process.kill()
         (held[index].killAt, held[index].killReason) = (.distantFuture, reason)
+    }
+
+    /// As after `| head`. Every command that prints then fails.
+    private static var isOutputClosed: Bool {
+        var outputs = [STDOUT_FILENO, STDERR_FILENO].map { pollfd(fd: $0, events: 0, revents: 0) }
+        return poll(&outputs, 2, 0) > 0 && outputs.contains { $0.revents & Int16(POLLERR | POLLHUP) != 0 }
     }
 
     private func outcome(of entry: Held, status: Int32) -> ShareAcknowledgement.Kind {
@@ -115,6 +125,9 @@ final class TaskPool {
         if kind == .release, status == 126 || status == 127 {
             failure =
                 "the command exited with \(status), which means that a program cannot be run; check the command"
+        }
+        if kind == .release, Self.isOutputClosed {
+            failure = "the reader of the commands' output has closed it"
         }
         return kind
     }
