@@ -22,6 +22,8 @@ package final class Cluster {
     private var occasions = OccasionWatch()
     /// Nil in runs without compacted topics.
     var compaction: CompactionWorkload?
+    /// Nil in runs without share groups.
+    var shares: ShareWorkload?
     /// Nil in runs without ACL changes.
     var access: AccessWorkload?
     /// Who changes the voters, if anybody does.

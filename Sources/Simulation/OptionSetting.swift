@@ -55,7 +55,7 @@ package struct OptionSetting {
         all["worstOrderOnceIn"] = number(\.faults.operations.worstOrderOnceIn)
         all["filePrefix"] = plain(\.faults.operations.filePrefix)
         all["fileSuffix"] = plain(\.faults.operations.fileSuffix)
-        return all.merging(workloadSetters) { first, _ in first }
+        return all.merging(workloadSetters) { first, _ in first }.merging(shareSetters) { first, _ in first }
     }
 
     private static var workloadSetters: [String: Setter] {
@@ -76,6 +76,7 @@ package struct OptionSetting {
         all["classic"] = plain(\.workload.kafka.isClassic)
         all["idempotent"] = plain(\.workload.kafka.isIdempotent)
         all["pipelined"] = plain(\.workload.kafka.isPipelined)
+        all["balanced"] = plain(\.workload.kafka.isBalanced)
         all["deletes"] = plain(\.workload.kafka.deletes)
         all["moves"] = plain(\.workload.kafka.moves)
         all["compaction"] = { options, text in
@@ -92,6 +93,24 @@ package struct OptionSetting {
         all["retentionMs"] = number(\.workload.compaction.retentionMs)
         all["deleteRetentionMs"] = number(\.workload.compaction.deleteRetentionMs)
         all["absenceMaxMs"] = number(\.workload.compaction.absenceMaxMs, min: 1)
+        return all
+    }
+
+    private static var shareSetters: [String: Setter] {
+        var all: [String: Setter] = [:]
+        all["shares"] = { options, text in
+            Bool(text).map {
+                if $0 { options.enableShares() } else { options.workload.shares.isEnabled = false }
+            }
+        }
+        all["shareTopics"] = list(\.workload.shares.topics)
+        all["shareGroups"] = number(\.workload.shares.groupCount, min: 1)
+        all["shareMembers"] = number(\.workload.shares.members, min: 1)
+        all["shareTransactors"] = number(\.workload.shares.transactionalProducers)
+        all["sharePauseMs"] = number(\.workload.shares.consumerPauseMs, min: 1)
+        all["taskPauseMs"] = number(\.workload.shares.producerPauseMs, min: 1)
+        all["shareAdminPauseMs"] = number(\.workload.shares.adminPauseMs, min: 1)
+        all["lockMs"] = number(\.workload.shares.lockMs, min: 1000)
         return all
     }
 

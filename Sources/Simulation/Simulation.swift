@@ -12,6 +12,8 @@ package final class Simulation {
         package let kafka: KafkaCounters
         /// Empty in runs without compacted topics.
         package let compaction: [CompactionOptions.Policy: CompactionCoverage]
+        /// Nil in runs without share groups.
+        package let shares: ShareCoverage?
         /// Nil in runs without ACL changes.
         package let access: AccessCoverage?
         package let happenings: Int
@@ -40,9 +42,11 @@ package final class Simulation {
         options.brokers = max(options.brokers, options.voters)
         options.faults.electionTimeoutMs = options.electionTimeoutMs
         options.faults.rotting = Array(options.faults.rotting.filter { $0 <= options.voters }.prefix((options.voters - 1) / 2))
+        options.dropFaultsThatExcludeShares()
         options.fitOperatorFaults()
         options.fitSeparateControllers()
         options.fitCompaction()
+        options.fitShareReplicas()
         // A leader tells by its own clock how long a node lives.
         if options.faults.kinds.contains(.skewClock) { options.workload.ttlNodes = 0 }
         // What their readers were shown must be there, and nobody mends a record at once.
@@ -64,7 +68,7 @@ package final class Simulation {
         return Result(
             seed: seed, options: options, digest: world.digest, failure: world.failure,
             counters: cluster.workload.counters, kafka: cluster.kafka.counters,
-            compaction: cluster.compaction?.coverage ?? [:], access: cluster.access?.checker.coverage, happenings: world.happenings,
+            compaction: cluster.compaction?.coverage ?? [:], shares: cluster.shares?.coverage, access: cluster.access?.checker.coverage, happenings: world.happenings,
             virtualMs: world.now.nanoseconds / 1_000_000, undecided: undecided, trace: world.trace.lines)
     }
 
@@ -84,6 +88,7 @@ package final class Simulation {
     private func goWrong() {
         if hasOperatorFaults { return Operator(cluster: cluster, background: plan, simulation: options).carryOutFaults() }
         cluster.compaction?.awaitTopics()
+        cluster.shares?.awaitSetUp()
         plan.begin()
         cluster.run(forMs: options.faultyMs)
     }
@@ -106,6 +111,7 @@ package final class Simulation {
         serveTenant()
         settleGroup()
         settleTransactions()
+        cluster.shares?.drainAndCheck()
         if cluster.workload.counters.expired > expired {
             world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) expired")
         }

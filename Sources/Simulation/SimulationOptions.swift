@@ -82,6 +82,8 @@ package struct SimulationOptions: Sendable {
         workload.compaction = CompactionOptions.drawn(from: &chance)
         if seed % 3 == 2 { enableCompaction() }
         isSecured = seed % 5 == 3
+        workload.shares = ShareOptions.drawn(from: &chance)
+        if seed % 13 == 10 { enableShares() }
     }
 
     /// Replaces everything that the seed drew: three voters, no clients, no faults. Focused scenarios add to this.
@@ -116,5 +118,6 @@ package struct SimulationOptions: Sendable {
             + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue)), properties \(properties)"
             + (hasSeparateControllers ? ", separate controllers" : "")
             + (isSecured ? ", secured" : "") + (workload.compaction.isEnabled ? ", \(workload.compaction)" : "")
+            + (workload.shares.isEnabled ? ", \(workload.shares)" : "")
     }
 }

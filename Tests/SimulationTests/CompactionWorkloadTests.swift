@@ -4,7 +4,7 @@ import Testing
 struct CompactionWorkloadTests {
     /// Any change to the broker changes what a seed does, so this takes the first seed that has everything.
     @Test func `one partition goes through every feature in one run`() throws {
-        var missing = CompactionCoverage.Event.allCases
+        var missing = CompactionEvent.allCases
         for seed in 1...10 as ClosedRange<UInt64> where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)
             options.minimize()
@@ -20,7 +20,7 @@ struct CompactionWorkloadTests {
             let result = Simulation(seed: seed, options: options).run()
             try #require(result.failure == nil, "seed \(seed)")
             let coverage = try #require(result.compaction[.compactDelete])
-            missing = CompactionCoverage.Event.allCases.filter { coverage[$0] == 0 }
+            missing = CompactionEvent.allCases.filter { coverage[$0] == 0 }
         }
         #expect(missing == [])
     }

@@ -89,6 +89,20 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case keepsRevokedReads = 41
     /// A connection keeps its cached permissions when the ACLs change.
     case keepsRevokedGrants = 42
+    /// A share acknowledgement is confirmed before its state write commits.
+    case confirmsUnstoredAcknowledgement = 43
+    /// A new partition leader drops the acquisition locks that it loads.
+    case forgetsLocks = 44
+    /// A new partition leader drops the tasks that are not due yet.
+    case forgetsScheduledTasks = 45
+    /// A scheduled task is delivered up to 200 ms early.
+    case deliversEarly = 46
+    /// The share coordinator accepts the writes of a fenced partition leader.
+    case acceptsFencedShareWrites = 47
+    /// A failed task is archived although the write of its dead letter has failed.
+    case archivesWithoutDeadLetter = 48
+    /// A share group with read_committed receives aborted records.
+    case deliversAbortedRecords = 49
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -147,6 +147,7 @@ final class SharePartition {
         } catch {
             return call.acknowledged(in: key, error: error)
         }
+        if Canary.confirmsUnstoredAcknowledgement.isChosen { call.acknowledged(in: key, error: nil) }
         active.writer.afterCommit {
             call.acknowledged(in: key, error: $0 ? nil : ShareError(.notLeaderOrFollower))
         }

@@ -89,11 +89,16 @@ package final class DeliveryQueue {
             if end < first + run.count { tasks.markDirty(page.number) }
             guard first < end else { return }
             var entry = run.entry
+            if Canary.forgetsLocks.isChosen, entry.state == .acquired { entry.state = .ready }
+            if Canary.forgetsScheduledTasks.isChosen, entry.state == .delayed,
+                entry.time > now.timestamp.milliseconds
+            {
+                return
+            }
             if entry.state == .acquired {
                 // The previous leader's clock may have been far ahead.
                 let leftMs = min(max(0, entry.time - now.timestamp.milliseconds), 2 * rules.lockMs)
-                let deadline = now.instant.adding(
-                    milliseconds: leftMs)
+                let deadline = now.instant.adding(milliseconds: leftMs)
                 entry.lock = locks.add(Array(first..<end), for: run.member, nil, until: deadline)
             }
             for offset in first..<end { tasks.store(entry, at: offset) }
@@ -120,7 +125,7 @@ package final class DeliveryQueue {
     package func admit(_ offset: Int64, leaderEpoch: Int32, dueAt: Int64?, now: Moment) {
         invariant(offset >= position.nextOffset, "a record was admitted twice")
         let time = now.timestamp.milliseconds
-        if let dueAt, dueAt > time {
+        if let dueAt, dueAt > time + (Canary.deliversEarly.isChosen ? 200 : 0) {
             tasks[offset] = TaskEntry(time: dueAt, state: .delayed)
         } else {
             tasks[offset] = TaskEntry(time: time, state: .ready)

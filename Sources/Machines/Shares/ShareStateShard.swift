@@ -140,6 +140,7 @@ package final class ShareStateShard: CoordinatorMachine {
         // A lower sequence is a delayed request, which its sender has given up on and repeated.
         guard
             request.stateEpoch == old.stateEpoch && request.sequence > old.sequence
+                || Canary.acceptsFencedShareWrites.isChosen
         else { return .fencedStateEpoch }
         guard request.nextOffset >= -1, request.pages.allSatisfy({ Self.isValid($0.number, $0.entries) })
         else {

@@ -64,6 +64,7 @@ struct Simulate: ParsableCommand {
         var tally = Tally()
         for seed in try list() { try play(seed, &tally) }
         if tally.compaction != CompactionCoverage() { print("compacted topics: \(tally.compaction)") }
+        if tally.shares != ShareCoverage() { print("share groups: \(tally.shares)") }
         print(tally.line)
         if !tally.failed.isEmpty {
             print("failed seeds: \(tally.failed.map(String.init).joined(separator: " "))")
@@ -177,6 +178,7 @@ private struct Tally {
     var transactions = 0
     var undecided = 0
     var compaction = CompactionCoverage()
+    var shares = ShareCoverage()
 
     mutating func add(_ result: Simulation.Result) {
         runs += 1
@@ -188,6 +190,7 @@ private struct Tally {
         transactions += result.kafka.transactions
         undecided += result.undecided
         for coverage in result.compaction.values { compaction.add(coverage) }
+        if let coverage = result.shares { shares.add(coverage) }
         if result.failure != nil { failed.append(result.seed) }
     }
 

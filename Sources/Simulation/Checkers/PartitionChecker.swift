@@ -158,6 +158,8 @@ struct PartitionChecker {
     ) {
         guard let disk = partition.disk.disk as? SimulatedDisk else { invariantFailed("\(partition.id) is not on a simulated disk") }
         let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
+        // Of the topics that are compared, only this one has its records deleted.
+        let deletedEnd = partition.id.topic == ShareOptions.Topic.expiring.name ? partition.reader?.startOffset.value ?? 0 : 0
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }
             guard let bytes = disk.bytes(of: segment) else { return }
@@ -167,7 +169,7 @@ struct PartitionChecker {
                 var hasher = Hasher()
                 bytes[cursor.position..<cursor.position + header.sizeInBytes].withUnsafeBytes { hasher.combine(bytes: $0) }
                 note(Batch(hash: hasher.finalize(), broker: node.number), at: header.baseOffset, of: partition, world)
-                if header.baseOffset > cursor.offset.value { cursor.gap = cursor.gap ?? cursor.offset }
+                if header.baseOffset > max(cursor.offset.value, deletedEnd) { cursor.gap = cursor.gap ?? cursor.offset }
                 cursor.position += header.sizeInBytes
                 cursor.offset = Offset(header.nextOffset)
             }

@@ -36,7 +36,7 @@ final class CompactionChecker {
 
     /// Checks a replica as soon as it has joined the ISR, restarted or moved, and otherwise at intervals.
     func checkInSyncReplicas() {
-        guard let state = cluster.state(of: model.policy) else { return }
+        guard let state = cluster.state(of: model.policy.topic) else { return }
         track(state)
         for id in state.isr {
             guard let (node, partition, bounds) = replica(on: id) else { continue }
@@ -57,7 +57,7 @@ final class CompactionChecker {
 
     /// Describes a replica that is out of sync, or whose last stable offset is not at the log end.
     var unsettledReplica: String? {
-        guard let state = cluster.state(of: model.policy) else {
+        guard let state = cluster.state(of: model.policy.topic) else {
             return "\(model.policy.topic) does not exist"
         }
         let end = state.replicas.compactMap { replica(on: $0)?.partition.logEnd }.max()
@@ -69,7 +69,7 @@ final class CompactionChecker {
     func checkSettledReplicas() -> String? {
         if let unsettledReplica { return unsettledReplica }
         var pending: String?
-        for id in cluster.state(of: model.policy)?.replicas ?? [] {
+        for id in cluster.state(of: model.policy.topic)?.replicas ?? [] {
             guard let scan = check(id) else { continue }
             if scan.finalPosition != scan.contents.logEnd {
                 world.fail("consumers reach the log end", "\(describe(id)): \(scan.layout)")

@@ -34,7 +34,7 @@ package final class PartitionModel {
     /// The offsets that clients know of and have not asked to delete.
     var undeletedOffsets: Range<Int64> { requestedStart..<Int64(log.count) }
 
-    func count(_ event: CompactionCoverage.Event) { coverage.count(event) }
+    func count(_ event: CompactionEvent) { coverage.count(event) }
 
     // MARK: - Requests and responses
 

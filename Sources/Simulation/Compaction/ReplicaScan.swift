@@ -87,11 +87,11 @@ struct ReplicaScan {
         return nil
     }
 
-    var events: Set<CompactionCoverage.Event> {
-        let codecs: [Codec: CompactionCoverage.Event] = [
+    var events: Set<CompactionEvent> {
+        let codecs: [Codec: CompactionEvent] = [
             .gzip: .gzip, .snappy: .snappy, .lz4: .lz4, .zstd: .zstd,
         ]
-        var events: Set<CompactionCoverage.Event> = [partition.isLed ? .leaderRead : .followerRead]
+        var events: Set<CompactionEvent> = [partition.isLed ? .leaderRead : .followerRead]
         var openInSegment: [Int64: Int] = [:]
         for (index, segment) in segments.enumerated() {
             for batch in segment {

@@ -100,6 +100,7 @@ final class HostedLoop {
         switch arrival {
         case .accepted(let id, let listener):
             adopt(logic.open(listener: listener, peer: node.peerAddress(of: id), now: node.moment), id)
+            if let socket = network.sockets[id], socket.port == SimulatedBroker.kafkaPort { connections[id]?.kafkaClient = socket.peerHost }
         case .dialed(let id):
             guard let token = dials.removeValue(forKey: id) else { return }
             guard let connection = logic.dialed(token, peer: node.peerAddress(of: id), now: node.moment)
@@ -254,6 +255,7 @@ final class HostedLoop {
         guard connection.broker.hostIndex >= 0 else { return }
         connection.broker.hostIndex = -1
         connections[connection.socket] = nil
+        if let client = connection.kafkaClient { node.willCloseKafkaConnection?(client) }
         logic.closed(connection.broker)
         network.close(connection.socket)
     }
@@ -264,6 +266,8 @@ final class HostedConnection {
     let socket: SocketID
     let broker: BrokerConnection
     var kept: [UInt8] = []
+    /// The peer, if the Kafka listener has accepted the connection.
+    var kafkaClient: HostID?
 
     init(socket: SocketID, broker: BrokerConnection) {
         self.socket = socket

@@ -27,7 +27,11 @@ package final class SimulatedNode {
     package private(set) var state = State.stopped
     /// Counts the starts.
     package private(set) var life = 0
-    package var clockSkewMs: Int64 = 0
+    package var clockSkewMs: Int64 = 0 {
+        didSet { pastSkewsMs = min(pastSkewsMs.lowerBound, clockSkewMs)...max(pastSkewsMs.upperBound, clockSkewMs) }
+    }
+    /// Covers every skew that its clock has had.
+    private(set) var pastSkewsMs: ClosedRange<Int64> = 0...0
     /// Of a sync, in microseconds: just now, and where nothing is wrong.
     package var syncLatency: ClosedRange<Int64> = 50...2000
     package var usualSyncLatency: ClosedRange<Int64> = 50...2000 { didSet { syncLatency = usualSyncLatency } }
@@ -49,6 +53,8 @@ package final class SimulatedNode {
     var preemption: (onceIn: Int, maxMs: Int64) = (0, 1)
     /// Called before its memory is lost.
     var willGoDown: (() -> Void)?
+    /// Called with the peer before the broker learns that a Kafka connection has closed.
+    var willCloseKafkaConnection: ((HostID) -> Void)?
 
     /// What the checkers see of it while it runs.
     package private(set) var probe: (any ReplicaProbe)?

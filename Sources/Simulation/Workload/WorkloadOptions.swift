@@ -34,6 +34,7 @@ package struct WorkloadOptions: Sendable {
     package var guarded = 0
     package var kafka = KafkaOptions()
     package var compaction = CompactionOptions()
+    package var shares = ShareOptions()
 
     package init() {}
 

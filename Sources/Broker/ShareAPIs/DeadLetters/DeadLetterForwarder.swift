@@ -85,7 +85,7 @@ final class DeadLetterForwarder {
         }
         let (sent, index) = (batch.offsets, scope.key.partition % Int32(topic.partitions.count))
         services.deadLetters.produce(batch.finish(), to: topic, partition: index) { [self] problem in
-            if let problem { return fail(problem) }
+            if let problem, !Canary.archivesWithoutDeadLetter.isChosen { return fail(problem) }
             loop.counters.shares.deadLetters += UInt64(sent.count)
             finish(archiving: sent)
         }

@@ -100,7 +100,7 @@ final class SequentialRead: Work, @unchecked Sendable {
             }
             let isSkipped =
                 header.isControl || header.recordCount == 0
-                || isAborted
+                || isAborted && !Canary.deliversAbortedRecords.isChosen
             batches.append(isSkipped ? TaskBatch(skipping: header) : try TaskBatch(batch, header, scratch))
             end = header.nextOffset
             decodedBytes += batches[batches.count - 1].byteCount

@@ -4,10 +4,20 @@ import Records
 import Vocabulary
 import Wire
 
-/// Writes values and tombstones to the compacted topics with acks=all, each batch with a random codec.
-final class KeyedProducer: ClientDriver {
+/// A topic of one partition, which chooses the records of a `ModelProducer` and keeps track of them.
+protocol ProducerTarget: AnyObject {
+    var topicName: String { get }
+
+    /// - Returns: what to call with the batch's base offset, once it is acknowledged.
+    func append(_ count: Int, to builder: inout BatchBuilder, in transaction: ModelTransaction?) -> (Int64) ->
+        Void
+    func transactionEnded(isCommitted: Bool)
+}
+
+/// Writes to its targets with acks=all, each batch with a random codec.
+final class ModelProducer: ClientDriver {
     enum Kind {
-        /// Never retries. It writes no tombstones, because one without a response could explain any loss of its key.
+        /// Never retries.
         case plain
         case idempotent
         /// Adds partitions explicitly and keeps its epoch across transactions, as librdkafka does.
@@ -17,17 +27,16 @@ final class KeyedProducer: ClientDriver {
     }
 
     private struct PendingBatch {
-        let model: PartitionModel
-        let number: Int
+        let target: any ProducerTarget
         let bytes: [UInt8]
-        let hasTombstone: Bool
+        let didAppend: (Int64) -> Void
     }
 
     private struct Transaction {
         let outcome = ModelTransaction()
         let commits: Bool
         var batchesLeft: Int
-        var partitions: [PartitionModel] = []
+        var partitions: [any ProducerTarget] = []
     }
 
     let pauseMs: Int
@@ -35,12 +44,12 @@ final class KeyedProducer: ClientDriver {
     private(set) var succeededAt = Instant(nanoseconds: 0)
     private unowned let cluster: Cluster
     private let kind: Kind
-    private let models: [PartitionModel]
+    private let targets: [any ProducerTarget]
     private let transactionalID: String?
     private let scratch = CodecScratch()
-    private var coordinator: HostID?
+    private let coordinator: CoordinatorConnection
     private var identity: (id: Int64, epoch: Int16)?
-    private var sequences: [CompactionOptions.Policy: Int32] = [:]
+    private var sequences: [String: Int32] = [:]
     private var pending: PendingBatch?
     private var transaction: Transaction?
     private var idleUntil = Instant(nanoseconds: 0)
@@ -48,11 +57,25 @@ final class KeyedProducer: ClientDriver {
     private static let timeoutMs: Int64 = 3000
     private var world: World { cluster.world }
 
-    init(_ kind: Kind, number: Int, models: [PartitionModel], cluster: Cluster, pauseMs: Int) {
+    /// One plain and one idempotent producer, and transactional ones of both protocols in turn.
+    static func all(
+        named prefix: String, transactional count: Int, targets: [any ProducerTarget], cluster: Cluster,
+        pauseMs: Int
+    ) -> [ModelProducer] {
+        let transactional: [Kind] = (0..<count).map {
+            $0.isMultiple(of: 2) ? .transactionalV1 : .transactionalV2
+        }
+        return ([.plain, .idempotent] + transactional).enumerated().map {
+            ModelProducer($1, name: "\(prefix)-\($0)", targets: targets, cluster: cluster, pauseMs: pauseMs)
+        }
+    }
+
+    private init(_ kind: Kind, name: String, targets: [any ProducerTarget], cluster: Cluster, pauseMs: Int) {
         self.kind = kind
-        self.models = models
+        self.targets = targets
         self.cluster = cluster
-        transactionalID = kind == .plain || kind == .idempotent ? nil : "keyed-\(number)"
+        transactionalID = kind == .plain || kind == .idempotent ? nil : name
+        coordinator = CoordinatorConnection(.transaction, key: transactionalID)
         self.pauseMs = transactionalID == nil ? 2 * pauseMs : pauseMs
     }
 
@@ -62,68 +85,52 @@ final class KeyedProducer: ClientDriver {
         if kind != .plain, !client.isSteady, world.workload.once(in: 40) {
             // Either leaves the transaction open, sometimes until it times out, or abandons it.
             if transaction != nil, world.workload.once(in: 3) { return restart() }
-            return idleUntil = world.now.adding(milliseconds: Int64(random(300...3000)))
+            return idleUntil = world.now.adding(milliseconds: Int64(world.random(300...3000)))
         }
         if transactionalID != nil, transaction == nil {
-            transaction = Transaction(commits: !world.workload.once(in: 3), batchesLeft: random(1...4))
+            transaction = Transaction(commits: !world.workload.once(in: 3), batchesLeft: world.random(1...4))
         }
         if let transaction, transaction.batchesLeft == 0 { return end(transaction, client) }
-        let batch = pending ?? makeBatch(for: models.randomElement(using: &world.workload)!)
+        let batch = pending ?? makeBatch(for: targets.randomElement(using: &world.workload)!)
         pending = batch
-        if transaction?.partitions.contains(where: { $0 === batch.model }) == false {
-            if kind == .transactionalV1 { return addPartition(batch.model, client) }
-            transaction?.partitions.append(batch.model)
+        if transaction?.partitions.contains(where: { $0 === batch.target }) == false {
+            if kind == .transactionalV1 { return addPartition(batch.target, client) }
+            transaction?.partitions.append(batch.target)
         }
         produce(batch, client)
     }
-
-    private func random(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &world.workload) }
 
     private func restart() { (identity, sequences, pending, transaction) = (nil, [:], nil, nil) }
 
     // MARK: - Batches
 
-    private func makeBatch(for model: PartitionModel) -> PendingBatch {
+    private func makeBatch(for target: any ProducerTarget) -> PendingBatch {
         var builder = BatchBuilder(codec: Codec.allCases.randomElement(using: &world.workload)!)
-        let count = random(1...4)
+        let count = world.random(1...4)
         if let identity {
             (builder.producerID, builder.producerEpoch) = identity
             (builder.baseSequence, builder.isTransactional) = (
-                sequences[model.policy] ?? 0, transaction != nil
+                sequences[target.topicName] ?? 0, transaction != nil
             )
-            sequences[model.policy, default: 0] += Int32(count)
+            sequences[target.topicName, default: 0] += Int32(count)
         }
-        let records = (model.nextRecordID..<model.nextRecordID + count).map { id in
-            // The window of keys moves on, so that later writes do not hide a lost value or tombstone.
-            // Some tombstones reach back to values that an absent replica already has.
-            let isTombstone = kind != .plain && world.workload.once(in: 3)
-            let reach = isTombstone && world.workload.once(in: 3) ? 30 : 0
-            let key = random(max(0, id / 4 - reach)...id / 4 + 5)
-            let value = isTombstone ? nil : [UInt8](repeating: UInt8(id % 256), count: random(0...40))
-            builder.append(
-                timestamp: world.wallClockMs, key: ZnodeClient.bytes(of: Int64(key)), value: value,
-                headers: [(Array("id".utf8), ZnodeClient.bytes(of: Int64(id)))])
-            return KeyedRecord(
-                id: id, key: key, valueChecksum: value?.withUnsafeBytes { crc32c($0) },
-                timestamp: world.wallClockMs)
-        }
-        return PendingBatch(
-            model: model, number: model.willProduce(records, in: transaction?.outcome),
-            bytes: builder.finish(scratch: scratch), hasTombstone: records.contains(where: \.isTombstone))
+        let didAppend = target.append(count, to: &builder, in: transaction?.outcome)
+        return PendingBatch(target: target, bytes: builder.finish(scratch: scratch), didAppend: didAppend)
     }
 
     private func produce(_ batch: PendingBatch, _ client: KafkaClient) {
-        guard let leader = cluster.presumedLeader(of: batch.model.policy), client.isConnected(to: leader)
+        guard let leader = cluster.presumedLeader(of: batch.target.topicName), client.isConnected(to: leader)
         else { return }
         var partition = ProduceRequest.PartitionProduceData()
         partition.records = batch.bytes
         var topic = ProduceRequest.TopicProduceData()
-        (topic.name, topic.partitionData) = (batch.model.policy.topic, [partition])
+        (topic.name, topic.partitionData) = (batch.target.topicName, [partition])
         var request = ProduceRequest()
         (request.transactionalId, request.topicData) = (transactionalID, [topic])
         (request.acks, request.timeoutMs) = (-1, 2000)
         if kind == .plain { pending = nil }
-        let isDeposed = cluster.state(of: batch.model.policy).map { .broker(Int($0.leader.value)) } != leader
+        let isDeposed =
+            cluster.state(of: batch.target.topicName).map { .broker(Int($0.leader.value)) } != leader
         let (version, place) = (Int16(kind == .transactionalV1 ? 10 : 12), client.place)
         client.ask(request, version: version, at: leader, patienceMs: Self.timeoutMs) { [self] response in
             guard let result = response.responses.first?.partitionResponses.first else { return }
@@ -138,24 +145,17 @@ final class KeyedProducer: ClientDriver {
     }
 
     private func acknowledged(_ batch: PendingBatch, at offset: Int64) {
-        do {
-            try batch.model.place(batch: batch.number, at: offset, now: world.wallClockMs)
-        } catch {
-            world.fail(error.rule, "Produce to \(batch.model.policy.topic): \(error.details)")
-        }
+        batch.didAppend(offset)
         pending = nil
         transaction?.batchesLeft -= 1
-        if batch.hasTombstone { batch.model.count(.tombstone) }
-        guard transaction == nil else { return }
-        batch.model.count(kind == .plain ? .plainBatch : .idempotentBatch)
-        succeededAt = world.now
+        if transaction == nil { succeededAt = world.now }
     }
 
     /// Handles an error code. Unless it ends the producer's epoch, the next action repeats the request.
     private func succeeded(_ code: Int16, message: String? = nil) -> Bool {
         let error = ErrorCode(rawValue: code) ?? .unknownServerError
         switch error {
-        case .notCoordinator, .coordinatorNotAvailable: coordinator = nil
+        case .notCoordinator, .coordinatorNotAvailable: coordinator.forget()
         case .producerFenced, .invalidProducerEpoch, .invalidTxnState, .invalidProducerIdMapping,
             .transactionAbortable:
             restart()
@@ -171,25 +171,25 @@ final class KeyedProducer: ClientDriver {
     private func initialize(_ client: KafkaClient) {
         var request = InitProducerIdRequest()
         (request.transactionalId, request.transactionTimeoutMs) = (
-            transactionalID, Int32(random(2000...6000))
+            transactionalID, Int32(world.random(2000...6000))
         )
-        askCoordinator(request, version: 4, client) { [self] response in
+        coordinator.ask(request, version: 4, client) { [self] response in
             if succeeded(response.errorCode) { identity = (response.producerId, response.producerEpoch) }
         }
     }
 
-    private func addPartition(_ model: PartitionModel, _ client: KafkaClient) {
+    private func addPartition(_ target: any ProducerTarget, _ client: KafkaClient) {
         guard let identity, let transactionalID else { return }
         var topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-        (topic.name, topic.partitions) = (model.policy.topic, [0])
+        (topic.name, topic.partitions) = (target.topicName, [0])
         var request = AddPartitionsToTxnRequest()
         (request.v3AndBelowTransactionalId, request.v3AndBelowTopics) = (transactionalID, [topic])
         (request.v3AndBelowProducerId, request.v3AndBelowProducerEpoch) = identity
-        askCoordinator(request, version: 3, client) { [self] response in
+        coordinator.ask(request, version: 3, client) { [self] response in
             guard let result = response.resultsByTopicV3AndBelow.first?.resultsByPartition.first else {
                 return
             }
-            if succeeded(result.partitionErrorCode) { transaction?.partitions.append(model) }
+            if succeeded(result.partitionErrorCode) { transaction?.partitions.append(target) }
         }
     }
 
@@ -200,7 +200,7 @@ final class KeyedProducer: ClientDriver {
         (request.producerId, request.producerEpoch) = identity
         if ending.commits { ending.outcome.requestCommit() }
         let place = client.place
-        askCoordinator(request, version: kind == .transactionalV1 ? 3 : 5, client) { [self] response in
+        coordinator.ask(request, version: kind == .transactionalV1 ? 3 : 5, client) { [self] response in
             world.note(
                 place, ending.commits ? "committed" : "aborted",
                 text: "\(identity), error \(response.errorCode)")
@@ -210,37 +210,11 @@ final class KeyedProducer: ClientDriver {
             } catch {
                 world.fail(error.rule, error.details)
             }
-            for model in ending.partitions { model.count(ending.commits ? .commit : .abort) }
+            for target in ending.partitions { target.transactionEnded(isCommitted: ending.commits) }
             (transaction, succeededAt) = (nil, world.now)
             if kind == .transactionalV2, (response.producerId, response.producerEpoch) != identity {
                 (self.identity, sequences) = ((response.producerId, response.producerEpoch), [:])
             }
-        }
-    }
-
-    /// Sends the request, or else takes a step towards a connection. Without a transactional id any broker will do.
-    private func askCoordinator<Request: RequestMessage>(
-        _ request: Request, version: Int16, _ client: KafkaClient,
-        _ handle: @escaping (Request.Response) -> Void
-    ) {
-        if let transactionalID, coordinator == nil { return findCoordinator(of: transactionalID, client) }
-        let server = coordinator ?? client.home
-        // The coordinator is looked up again unless it responds.
-        coordinator = nil
-        guard client.isConnected(to: server) else { return }
-        client.ask(request, version: version, at: server, patienceMs: Self.timeoutMs) { [self] response in
-            coordinator = server
-            handle(response)
-        }
-    }
-
-    private func findCoordinator(of transactionalID: String, _ client: KafkaClient) {
-        guard client.isConnected(to: client.home) else { return }
-        var request = FindCoordinatorRequest()
-        (request.keyType, request.coordinatorKeys) = (1, [transactionalID])
-        client.ask(request, version: 4, at: client.home, patienceMs: Self.timeoutMs) { [self] response in
-            guard let found = response.coordinators.first, found.errorCode == 0 else { return }
-            coordinator = .broker(Int(found.nodeId))
         }
     }
 }

@@ -1,0 +1,48 @@
+import Messages
+import Vocabulary
+import Wire
+
+/// Finds the coordinator of a group or transactional id, and sends it requests.
+final class CoordinatorConnection {
+    enum Kind: Int8 { case group, transaction }
+
+    private static let timeoutMs: Int64 = 3000
+
+    private let kind: Kind
+    private let key: String?
+    private var coordinator: HostID?
+
+    /// - Parameter key: nil if any broker will do.
+    init(_ kind: Kind, key: String?) {
+        self.kind = kind
+        self.key = key
+    }
+
+    func forget() { coordinator = nil }
+
+    /// Sends the request, or else takes a step towards a connection.
+    func ask<Request: RequestMessage>(
+        _ request: Request, version: Int16, _ client: KafkaClient,
+        _ handle: @escaping (Request.Response) -> Void
+    ) {
+        if let key, coordinator == nil { return find(key, client) }
+        let server = coordinator ?? client.home
+        // The coordinator is looked up again unless it responds.
+        coordinator = nil
+        guard client.isConnected(to: server) else { return }
+        client.ask(request, version: version, at: server, patienceMs: Self.timeoutMs) { [self] response in
+            coordinator = server
+            handle(response)
+        }
+    }
+
+    private func find(_ key: String, _ client: KafkaClient) {
+        guard client.isConnected(to: client.home) else { return }
+        var request = FindCoordinatorRequest()
+        (request.keyType, request.coordinatorKeys) = (kind.rawValue, [key])
+        client.ask(request, version: 4, at: client.home, patienceMs: Self.timeoutMs) { [self] response in
+            guard let found = response.coordinators.first, found.errorCode == 0 else { return }
+            coordinator = .broker(Int(found.nodeId))
+        }
+    }
+}

@@ -1,0 +1,102 @@
+import Messages
+import Metadata
+import SimulatedDisk
+import Vocabulary
+import Wire
+
+/// Creates topics of one partition, deletes their records, and moves their replicas and leaders.
+struct TopicAdmin {
+    private static let timeoutMs: Int64 = 1500
+
+    private unowned let cluster: Cluster
+    private let replicas: ClosedRange<Int>
+
+    private var world: World { cluster.world }
+
+    init(cluster: Cluster, replicas: ClosedRange<Int>) {
+        self.cluster = cluster
+        self.replicas = replicas
+    }
+
+    func create(
+        _ name: String, configs: KeyValuePairs<String, String>, _ client: KafkaClient, at server: HostID
+    ) {
+        var topic = CreateTopicsRequest.CreatableTopic()
+        (topic.name, topic.numPartitions) = (name, 1)
+        topic.replicationFactor = Int16(min(replicas.upperBound, cluster.brokerNodes.count))
+        topic.configs = configs.map { name, value in
+            var config = CreateTopicsRequest.CreatableTopicConfig()
+            (config.name, config.value) = (name, value)
+            return config
+        }
+        var request = CreateTopicsRequest()
+        (request.topics, request.timeoutMs) = ([topic], 1000)
+        send(request, version: 7, client, to: server)
+    }
+
+    /// Sometimes cancels the reassignment in progress instead.
+    func reassign(_ name: String, _ client: KafkaClient, at server: HostID) {
+        let count = world.random(replicas)
+        let brokers = Array(
+            cluster.brokerNodes.map(\.id.value).shuffled(using: &world.workload).prefix(count))
+        var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
+        partition.replicas = world.workload.once(in: 8) ? nil : brokers
+        world.note(.world, "reassigning", text: "\(name) to \(partition.replicas ?? [])")
+        var topic = AlterPartitionReassignmentsRequest.ReassignableTopic()
+        (topic.name, topic.partitions) = (name, [partition])
+        var request = AlterPartitionReassignmentsRequest()
+        (request.topics, request.timeoutMs) = ([topic], 1000)
+        send(request, version: 0, client, to: server)
+    }
+
+    func moveLog(of name: String, _ client: KafkaClient, at server: HostID) {
+        var topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic()
+        (topic.name, topic.partitions) = (name, [0])
+        var directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir()
+        let disk = cluster.node(server.number).disks.randomElement(using: &world.workload)!
+        (directory.path, directory.topics) = (disk.name, [topic])
+        world.note(.world, "moving", text: "\(name) to \(directory.path)")
+        var request = AlterReplicaLogDirsRequest()
+        request.dirs = [directory]
+        send(request, version: 2, client, to: server)
+    }
+
+    func electPreferredLeader(of name: String, _ client: KafkaClient, at server: HostID) {
+        var topic = ElectLeadersRequest.TopicPartitions()
+        (topic.topic, topic.partitions) = (name, [0])
+        var request = ElectLeadersRequest()
+        (request.topicPartitions, request.timeoutMs) = ([topic], 1000)
+        send(request, version: 2, client, to: server)
+    }
+
+    /// - Parameter didDelete: receives the new log start offset.
+    /// - Returns: false if there is no connection to the leader yet.
+    @discardableResult
+    func deleteRecords(
+        of name: String, before offset: Int64, _ client: KafkaClient, didDelete: @escaping (Int64) -> Void
+    ) -> Bool {
+        guard let leader = cluster.presumedLeader(of: name), client.isConnected(to: leader) else {
+            return false
+        }
+        var partition = DeleteRecordsRequest.DeleteRecordsPartition()
+        partition.offset = offset
+        var topic = DeleteRecordsRequest.DeleteRecordsTopic()
+        (topic.name, topic.partitions) = (name, [partition])
+        var request = DeleteRecordsRequest()
+        (request.topics, request.timeoutMs) = ([topic], 1000)
+        world.note(.world, "deleting records", text: "of \(name) before \(offset) at \(leader)")
+        client.ask(request, version: 2, at: leader, patienceMs: Self.timeoutMs) { [world] response in
+            guard let result = response.topics.first?.partitions.first, result.errorCode == 0 else { return }
+            world.note(.world, "deleted records", text: "of \(name) before \(result.lowWatermark)")
+            didDelete(result.lowWatermark)
+        }
+        return true
+    }
+
+    /// The response does not matter: the checkers see the effect.
+    private func send(
+        _ request: some RequestMessage, version: Int16, _ client: KafkaClient, to server: HostID
+    ) {
+        client.ask(request, version: version, at: server, patienceMs: Self.timeoutMs) { _ in }
+    }
+}

@@ -1,0 +1,28 @@
+/// A record of the dead-letter topic (KIP-1191).
+struct DeadLetter {
+    let group: String
+    let topic: String
+    let offset: Int64
+    let deliveryCount: Int
+    let cause: TaskHistory.Failure
+    /// Nil if the letter has no copy of its task.
+    let copy: TextRecord?
+
+    init(_ record: TextRecord) throws(Violation) {
+        func header(_ name: String) -> String? { record.headers["__dlq.errors.\(name)"] }
+        let causes: [String: TaskHistory.Failure] = [
+            "Rejected by the consumer.": .rejected,
+            "Reached the delivery count limit.": .exhausted,
+            "Removed from the log before it was finished.": .removed,
+        ]
+        guard let group = header("group"), let topic = header("topic"), header("partition") == "0",
+            let offset = header("offset").flatMap({ Int64($0) }),
+            let count = header("delivery.count").flatMap({ Int($0) }),
+            let cause = header("message").flatMap({ causes[$0] })
+        else { throw Violation("a dead letter names its task", "found \(record)") }
+        (self.group, self.topic, self.offset, deliveryCount, self.cause) = (
+            group, topic, offset, count, cause
+        )
+        copy = record.value == nil ? nil : record
+    }
+}

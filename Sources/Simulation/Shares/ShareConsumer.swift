@@ -1,0 +1,99 @@
+import HashTreeCollections
+import Metadata
+import Vocabulary
+
+/// A worker that takes tasks from a share group. While the faults last, it also stalls, disconnects and restarts.
+final class ShareConsumer: ClientDriver {
+    /// What a restart loses.
+    private struct Process {
+        let member: ShareMember
+        let sessions: ShareSessions
+        let queues: [ShareSessions.Queue]
+        var isClosing = false
+    }
+
+    let pauseMs: Int
+    private(set) var coverage = ShareCoverage()
+    private unowned let cluster: Cluster
+    private let name: String
+    private let checkers: [QueueChecker]
+    private let admin: ShareAdmin
+    private let sessionEnds: SessionEnds
+    private let lockMs: Int
+    private var process: Process?
+    private var startCount = 0
+    private var stalledUntil = Instant(nanoseconds: 0)
+
+    private var world: World { cluster.world }
+
+    /// - Parameter checkers: one for each topic, all of the same group.
+    init(
+        _ name: String, checkers: [QueueChecker], admin: ShareAdmin, sessionEnds: SessionEnds,
+        cluster: Cluster, options: ShareOptions
+    ) {
+        (self.name, self.checkers, self.admin) = (name, checkers, admin)
+        (self.sessionEnds, self.cluster) = (sessionEnds, cluster)
+        (pauseMs, lockMs) = (options.consumerPauseMs, Int(options.lockMs))
+    }
+
+    func act(as client: KafkaClient) {
+        guard let process else { return start() }
+        process.sessions.abandonUnansweredRequest()
+        guard world.now >= stalledUntil || client.isSteady else { return }
+        if process.isClosing { return close(process, client) }
+        if process.member.heartbeatIfDue(client) { return }
+        if !client.isSteady, world.workload.once(in: 30) { return misbehave(client) }
+        let assigned = process.queues.filter { process.member.assignedTopics.contains($0.topic) }
+        guard let chosen = assigned.randomElement(using: &world.workload),
+            let broker = isForwarded
+                ? client.home : cluster.presumedLeader(of: chosen.tasks.checker.log.topicName),
+            client.isConnected(to: broker)
+        else { return }
+        process.sessions.poll(
+            assigned.filter { $0.topic == chosen.topic || serves(broker, $0) }, at: broker, client)
+    }
+
+    private var isForwarded: Bool { cluster.kafka.options.isBalanced }
+
+    private func serves(_ broker: HostID, _ queue: ShareSessions.Queue) -> Bool {
+        isForwarded
+            || cluster.state(of: queue.tasks.checker.log.topicName)?.leader == cluster.node(broker.number).id
+    }
+
+    private func start() {
+        guard let topicIDs = admin.topicIDs else { return }
+        startCount += 1
+        let (group, id) = (checkers[0].group, "\(name).\(startCount)")
+        process = Process(
+            member: ShareMember(id, group: group, topics: checkers.map(\.log.topicName)),
+            sessions: ShareSessions(group: group, member: id, world: world),
+            queues: zip(topicIDs, checkers).map { ($0, HeldTasks($1, world: world)) })
+    }
+
+    private func misbehave(_ client: KafkaClient) {
+        switch world.random(0...5) {
+        case 0...2:
+            stalledUntil = world.now.adding(milliseconds: Int64(world.random(1...min(3 * lockMs / 2, 3000))))
+            coverage.count(.stall)
+        case 3:
+            client.drop(client.servers.randomElement(using: &world.workload)!, "the consumer disconnects")
+            coverage.count(.disconnect)
+        case 4:
+            for server in client.servers { client.drop(server, "the consumer crashes") }
+            process = nil
+            coverage.count(.crash)
+        default: process?.isClosing = true
+        }
+    }
+
+    /// Closes one session at a time, and then leaves the group.
+    private func close(_ process: Process, _ client: KafkaClient) {
+        guard let broker = process.sessions.brokers.first(where: client.isConnected) else {
+            process.member.leave(client)
+            self.process = nil
+            return coverage.count(.leave)
+        }
+        sessionEnds.add(of: client.host, at: broker, time: world.now)
+        process.sessions.close(process.queues.filter { serves(broker, $0) }, at: broker, client)
+    }
+}

@@ -1,0 +1,160 @@
+import Messages
+import Vocabulary
+
+/// The share sessions of one member, one for each broker. Sends ShareFetch and ShareAcknowledge (KIP-932).
+final class ShareSessions {
+    typealias Queue = (topic: TopicID, tasks: HeldTasks)
+
+    private struct Session {
+        var epoch: Int32 = 0
+        var topics: [TopicID] = []
+    }
+
+    private static let timeoutMs: Int64 = 3000
+
+    private let group: String
+    private let member: String
+    private let world: World
+    /// Without the session of the request in flight, which is lost unless there is a response.
+    private var sessions: [HostID: Session] = [:]
+    private var inFlight: (request: QueueChecker.Request, queues: [Queue])?
+    /// The end of the last fetch. After one with an unknown outcome, a lock may be granted at any time.
+    private var lastGrant = Instant(nanoseconds: 0)
+
+    init(group: String, member: String, world: World) {
+        (self.group, self.member, self.world) = (group, member, world)
+    }
+
+    var brokers: [HostID] { sessions.keys.sorted() }
+
+    /// Call this when no request is in flight.
+    func abandonUnansweredRequest() {
+        guard let (request, queues) = inFlight.take() else { return }
+        for queue in queues { queue.tasks.resolve(nil, for: request) }
+        lastGrant = .distantFuture
+    }
+
+    /// Acknowledges, fetches, or both.
+    /// - Parameter queues: those that the member expects at this broker.
+    func poll(_ queues: [Queue], at broker: HostID, _ client: KafkaClient) {
+        let mayAcknowledge = sessions[broker] != nil && queues.contains { !$0.tasks.isEmpty }
+        let renews = mayAcknowledge && !client.isSteady && world.workload.once(in: 5)
+        var message = begin(queues, at: broker, client, renews: renews)
+        if mayAcknowledge, world.workload.once(in: 3) { return acknowledge(message, client) }
+        message.maxBytes = 0
+        if !renews {
+            message.maxRecords = client.isSteady ? 200 : Int32(world.random(1...20))
+            message.maxBytes = !client.isSteady && world.workload.once(in: 8) ? 200 : 1 << 20
+            message.minBytes = world.workload.once(in: 8) ? 500 : 1
+            message.maxWaitMs = world.workload.once(in: 4) ? 0 : Int32(world.random(1...200))
+        }
+        fetch(message, client)
+    }
+
+    /// Acknowledges some tasks. The broker releases the others.
+    func close(_ queues: [Queue], at broker: HostID, _ client: KafkaClient) {
+        var message = begin(queues, at: broker, client, renews: false)
+        message.shareSessionEpoch = -1
+        world.workload.once(in: 2) ? acknowledge(message, client) : fetch(message, client)
+    }
+
+    private func begin(_ queues: [Queue], at broker: HostID, _ client: KafkaClient, renews: Bool)
+        -> ShareFetchRequest
+    {
+        let request = QueueChecker.Request(
+            member: member, client: client.host, broker: broker, sentAt: world.now)
+        inFlight = (request, queues)
+        var message = ShareFetchRequest()
+        (message.groupId, message.memberId, message.isRenewAck) = (group, member, renews)
+        message.shareSessionEpoch = sessions[broker]?.epoch ?? 0
+        message.topics = queues.map { id, tasks in
+            var (topic, partition) = (ShareFetchRequest.FetchTopic(), ShareFetchRequest.FetchPartition())
+            if message.shareSessionEpoch > 0 {
+                partition.acknowledgementBatches = tasks.acknowledge(
+                    in: request, lastGrant: lastGrant, mayRenew: renews, acceptsAll: client.isSteady)
+            }
+            (topic.topicId, topic.partitions) = (id, [partition])
+            return topic
+        }
+        return message
+    }
+
+    // MARK: - Requests
+
+    private func fetch(_ full: ShareFetchRequest, _ client: KafkaClient) {
+        let (request, queues) = inFlight!
+        let known = sessions.removeValue(forKey: request.broker)?.topics ?? []
+        let wanted = queues.map(\.topic)
+        var message = full
+        message.topics.removeAll {
+            known.contains($0.topicId) && $0.partitions[0].acknowledgementBatches.isEmpty
+        }
+        message.forgottenTopicsData = known.filter { !wanted.contains($0) }.map {
+            var topic = ShareFetchRequest.ForgottenTopic()
+            (topic.topicId, topic.partitions) = ($0, [0])
+            return topic
+        }
+        let version = message.isRenewAck ? 2 : Int16(world.random(1...2))
+        client.ask(message, version: version, at: request.broker, patienceMs: Self.timeoutMs) {
+            [self] response in
+            let results = response.responses.flatMap { topic in topic.partitions.map { (topic.topicId, $0) } }
+            finish(full, response.errorCode, results.map { ($0, $1.acknowledgeErrorCode) }, topics: wanted)
+            // A forwarding broker may have given up on a fetch that is still on its way.
+            lastGrant = results.contains { $1.errorCode != 0 } ? .distantFuture : max(lastGrant, world.now)
+            for (id, data) in results { queues.first { $0.topic == id }?.tasks.received(data, for: request) }
+            let count = results.flatMap(\.1.acquiredRecords).reduce(0) {
+                $0 + $1.lastOffset - $1.firstOffset + 1
+            }
+            if count > full.maxRecords {
+                world.fail("a fetch respects MaxRecords", "\(member) got \(count) for \(full.maxRecords)")
+            }
+        }
+    }
+
+    private func acknowledge(_ full: ShareFetchRequest, _ client: KafkaClient) {
+        let broker = inFlight!.request.broker
+        let known = sessions.removeValue(forKey: broker)?.topics ?? []
+        var message = ShareAcknowledgeRequest()
+        (message.groupId, message.memberId) = (group, member)
+        (message.shareSessionEpoch, message.isRenewAck) = (full.shareSessionEpoch, full.isRenewAck)
+        message.topics = full.topics.map { source in
+            var topic = ShareAcknowledgeRequest.AcknowledgeTopic()
+            var partition = ShareAcknowledgeRequest.AcknowledgePartition()
+            partition.acknowledgementBatches = source.partitions[0].acknowledgementBatches.map {
+                var batch = ShareAcknowledgeRequest.AcknowledgementBatch()
+                (batch.firstOffset, batch.lastOffset) = ($0.firstOffset, $0.lastOffset)
+                batch.acknowledgeTypes = $0.acknowledgeTypes
+                return batch
+            }
+            (topic.topicId, topic.partitions) = (source.topicId, [partition])
+            return topic
+        }
+        let version = message.isRenewAck ? 2 : Int16(world.random(1...2))
+        client.ask(message, version: version, at: broker, patienceMs: Self.timeoutMs) { [self] response in
+            let errors = response.responses.flatMap { topic in
+                topic.partitions.map { (topic.topicId, $0.errorCode) }
+            }
+            finish(full, response.errorCode, errors, topics: known)
+        }
+    }
+
+    /// - Parameters:
+    ///   - errors: of each topic's acknowledgements.
+    ///   - topics: those that the session has now.
+    private func finish(
+        _ message: ShareFetchRequest, _ code: Int16, _ errors: [(TopicID, Int16)], topics: [TopicID]
+    ) {
+        let (request, queues) = inFlight.take()!
+        for queue in queues {
+            let own = code != 0 ? code : errors.first { $0.0 == queue.topic }?.1
+            let error = own.flatMap { ErrorCode(rawValue: $0) }
+            if error == .invalidRequest || error == .invalidShareSessionEpoch {
+                world.fail("valid share requests are accepted", "\(member) got \(error!) for \(message)")
+            }
+            queue.tasks.resolve(error, for: request)
+        }
+        if code == 0, message.shareSessionEpoch >= 0 {
+            sessions[request.broker] = Session(epoch: message.shareSessionEpoch + 1, topics: topics)
+        }
+    }
+}

@@ -1,0 +1,33 @@
+import Simulation
+import Testing
+
+struct ShareWorkloadTests {
+    /// Any change to the broker changes what a seed does, so this takes seeds until they have had everything.
+    @Test func `share groups go through every feature within a few seeds`() throws {
+        var coverage = ShareCoverage()
+        var missing = ShareEvent.allCases
+        for seed in 1...10 as ClosedRange<UInt64> where !missing.isEmpty {
+            var options = SimulationOptions(seed: seed)
+            options.minimize()
+            options.enableShares()
+            (options.voters, options.brokers) = (1, 3)
+            (options.faults.kinds, options.faults.gapMs, options.faultyMs) = ([.kill], 1500, 6000)
+            options.workload.shares.adminPauseMs = 200
+            let result = Simulation(seed: seed, options: options).run()
+            try #require(result.failure == nil, "seed \(seed)")
+            coverage.add(try #require(result.shares))
+            missing = ShareEvent.allCases.filter { coverage[$0] == 0 }
+        }
+        #expect(missing == [])
+    }
+
+    @Test func `seeds combine share groups with every kind of fault and workload`() {
+        let runs = (1...1300).map { SimulationOptions(seed: $0) }.filter(\.workload.shares.isEnabled)
+        #expect(runs.count == 100)
+        #expect(Set(runs.flatMap(\.faults.kinds)) == Set(FaultOptions.Kind.allCases))
+        #expect(runs.contains { !$0.faults.operations.faults.isEmpty })
+        #expect(
+            runs.contains { $0.workload.compaction.isEnabled && $0.workload.kafka.isBalanced && $0.isSecured }
+        )
+    }
+}
