@@ -17,6 +17,8 @@ final class QueueChecker {
     let group: String
     let log: TaskLog
     private(set) var coverage = ShareCoverage()
+    /// What the last call of `checkNothingIsLost` has found.
+    private(set) var finalCoverage = ShareCoverage()
     private unowned let cluster: Cluster
     private let rules: ShareRules
     private let sessionEnds: SessionEnds
@@ -26,6 +28,7 @@ final class QueueChecker {
     private var fetches: [Int64: [Int: Request]] = [:]
 
     private var world: World { cluster.world }
+    var name: String { "\(group) in \(log.topicName)" }
 
     init(group: String, rules: ShareRules, log: TaskLog, sessionEnds: SessionEnds, cluster: Cluster) {
         (self.group, self.rules, self.log) = (group, rules, log)
@@ -34,7 +37,7 @@ final class QueueChecker {
 
     private func check(_ offset: Int64, _ body: (inout TaskHistory) throws(Violation) -> Void) {
         var history = histories[offset] ?? TaskHistory(rules)
-        world.check("\(group), offset \(offset) of \(log.topicName)") { () throws(Violation) in
+        world.check("\(name), offset \(offset)") { () throws(Violation) in
             try body(&history)
         }
         histories[offset] = history
@@ -148,45 +151,44 @@ final class QueueChecker {
         coverage.count(events[letter.cause]!)
     }
 
-    /// Accounts for every task, once the group has no lag and all dead letters are added.
-    func checkNothingIsLost(_ counts: Counts) {
+    /// Accounts for every task, once the group has no lag.
+    func checkNothingIsLost(_ counts: Counts) throws(Violation) {
+        finalCoverage = ShareCoverage()
         // Retention may have removed records before the group's first fetch. Those are not counted as expired.
         let start = log.topic == .expiring ? histories.keys.min() ?? log.endOffset : 0
         var untraced: [Int64] = []
         for offset in min(start, log.endOffset)..<log.endOffset {
             guard let task = log[offset] else { continue }
             if rules.readsCommitted, let transaction = task.transaction, transaction.isCommitted != true {
-                coverage.count(.abortedSkipped)
-                continue
-            }
-            check(offset) { history throws(Violation) in
-                if try needsCount(history, at: offset) { untraced.append(offset) }
+                finalCoverage.count(.abortedSkipped)
+            } else if try needsCount(at: offset) {
+                untraced.append(offset)
             }
         }
         let counted =
             (rules.deadLetters == .dropped ? counts.dead : 0) + (log.topic == .expiring ? counts.expired : 0)
         if untraced.count > counted {
-            world.fail(
-                "no task is lost",
-                "\(group) counts \(counted) dropped or expired tasks in \(log.topicName), but lacks \(untraced)"
-            )
+            throw Violation(
+                "no task is lost", "\(counted) tasks are dropped or expired, but it lacks \(untraced)")
         }
     }
 
     /// - Returns: true if only the group's count of dead or expired tasks can account for the task.
-    private func needsCount(_ history: TaskHistory, at offset: Int64) throws(Violation) -> Bool {
+    private func needsCount(at offset: Int64) throws(Violation) -> Bool {
+        let history = histories[offset] ?? TaskHistory(rules)
         if history.mayBeAccepted || history.hasDeadLetter { return false }
         if rules.deadLetters == .dropped {
-            if history.hasFailed { coverage.count(.droppedWithoutTopic) }
+            if history.hasFailed { finalCoverage.count(.droppedWithoutTopic) }
             return history.hasFailed || log.topic != .compacted || !log.mayBeRemoved(at: offset)
         }
         if history.hasFailed {
-            throw history.violation("a rejected or exhausted task has a dead letter", "no letter")
+            throw history.violation(
+                "a rejected or exhausted task has a dead letter", "no letter for offset \(offset)")
         }
         guard !history.isDelivered, log.mayBeRemoved(at: offset) else {
-            throw history.violation("no task is lost", "no accept and no dead letter")
+            throw history.violation("no task is lost", "no accept and no dead letter for offset \(offset)")
         }
-        coverage.count(log.topic == .compacted ? .compactedUnread : .expiredUnread)
+        finalCoverage.count(log.topic == .compacted ? .compactedUnread : .expiredUnread)
         return log.topic == .expiring
     }
 }

@@ -111,7 +111,9 @@ final class ShareAdmin: ClientDriver {
             }
             guard watchesLag else { return }
             for topic in result.topics {
-                counts[name, default: [:]][topic.topicName] = topic.partitions.first
+                // The lag is unknown while the partition's leader does not respond.
+                guard let partition = topic.partitions.first, partition.lag >= 0 else { continue }
+                counts[name, default: [:]][topic.topicName] = partition
             }
         }
     }

@@ -15,6 +15,8 @@ final class ShareWorkload {
     private let producers: [ModelProducer]
     private let producerClients: [KafkaClient]
     private let otherClients: [KafkaClient]
+    private let lockMs: Int64
+    private var deadLetterPosition: Int64 = 0
 
     private var world: World { cluster.world }
 
@@ -37,6 +39,7 @@ final class ShareWorkload {
             }
         }
         (self.cluster, self.logs, self.admin, checkers) = (cluster, logs, admin, Array(groups.joined()))
+        lockMs = options.lockMs
         consumers = (0..<groups.count * options.members).map {
             ShareConsumer(
                 "worker-\($0)", checkers: groups[$0 % groups.count], admin: admin, sessionEnds: sessionEnds,
@@ -51,7 +54,8 @@ final class ShareWorkload {
     }
 
     var coverage: ShareCoverage {
-        (logs.map(\.coverage) + checkers.map(\.coverage) + consumers.map(\.coverage))
+        (logs.map(\.coverage) + checkers.flatMap { [$0.coverage, $0.finalCoverage] }
+            + consumers.map(\.coverage))
             .reduce(into: ShareCoverage()) { $0.add($1) }
     }
 
@@ -78,39 +82,51 @@ final class ShareWorkload {
         cluster.require("the lag of every share group reaches 0", withinMs: 90_000) {
             checkers.lazy.compactMap(self.backlog).first
         }
+        // A task that retention has removed leaves the lag before its leader writes the dead letter.
+        let deadline = world.now.adding(milliseconds: 2 * lockMs + 5000)
+        while world.failure == nil, let loss = findLoss() {
+            if world.now >= deadline { world.fail(loss.rule, loss.details) }
+            cluster.run(forMs: 200)
+        }
         for client in otherClients { client.isQuiet = true }
-        cluster.require("the dead-letter topic has a leader") {
-            deadLetterLog == nil ? cluster.standing : nil
+    }
+
+    private func findLoss() -> Violation? {
+        guard let bounds = deadLetterLog else {
+            return Violation("the dead-letter topic has a leader", cluster.standing)
         }
-        guard world.failure == nil, let deadLetterLog else { return }
-        world.check(ShareOptions.deadLetterTopic) { () throws(Violation) in
-            try checkDeadLetters(in: deadLetterLog)
+        world.check(ShareOptions.deadLetterTopic) { () throws(Violation) in try readDeadLetters(in: bounds) }
+        for checker in checkers {
+            do { try checker.checkNothingIsLost(admin.latestCounts(of: checker)!) } catch {
+                return Violation(error.rule, "\(checker.name): \(error.details)")
+            }
         }
-        for checker in checkers { checker.checkNothingIsLost(admin.latestCounts(of: checker)!) }
+        return nil
     }
 
     private func backlog(of queue: QueueChecker) -> String? {
         let counts = admin.latestCounts(of: queue)
         if let counts, counts.lag == 0, counts.startOffset >= queue.log.endOffset { return nil }
         return
-            "\(queue.group) in \(queue.log.topicName): \(counts.map { "\($0)" } ?? "no offsets"); \(cluster.standing)"
+            "\(queue.name): \(counts.map { "\($0)" } ?? "no offsets"); \(cluster.standing)"
     }
 
-    private var deadLetterLog: LogReader? {
+    private var deadLetterLog: Partition.Bounds? {
         let name = ShareOptions.deadLetterTopic
-        guard let leader = cluster.state(of: name)?.leader, leader != .none,
-            let partition = cluster.node(Int(leader.value)).topology?.topic(named: name)?.partition(0),
-            partition.isLed
-        else { return nil }
-        return partition.reader
+        guard let leader = cluster.state(of: name)?.leader, leader != .none else { return nil }
+        let partition = cluster.node(Int(leader.value)).topology?.topic(named: name)?.partition(0)
+        return try? partition?.bounds(currentEpoch: .unknown)
     }
 
-    private func checkDeadLetters(in reader: LogReader) throws(Violation) {
+    private func readDeadLetters(in log: Partition.Bounds) throws(Violation) {
         let scratch = CodecScratch()
-        var position: Int64 = 0
-        while position < reader.endOffset.value {
+        while case let position = deadLetterPosition, position < log.highWatermark.value {
             let bytes: [UInt8]
-            do { bytes = try reader.batches(from: Offset(position), maxBytes: 1 << 20) } catch {
+            do {
+                bytes = try log.reader.consumerBatches(
+                    from: Offset(position), maxBytes: 1 << 20, bound: log.highWatermark, tellsAborted: false
+                ).bytes
+            } catch {
                 throw Violation("an in-sync replica can be read", "\(error) at \(position)")
             }
             let records = try TextRecord.decodeAll(bytes, scratch: scratch)
@@ -126,7 +142,7 @@ final class ShareWorkload {
                 else { throw Violation("a dead letter names its task", "found \(letter)") }
                 checker.add(letter)
             }
-            position = last.offset + 1
+            deadLetterPosition = last.offset + 1
         }
     }
 }
