@@ -16,6 +16,22 @@ struct LogRetentionTests {
         return log
     }
 
+    /// The leader would take it for a divergence, and move the follower's end back below its high watermark.
+    @Test func `after a crash, an emptied log claims no older epoch than that of its last record`() throws {
+        let disk = SimulatedDisk()
+        let log = try makeLog(disk) { $0.retentionMs = 100 }
+        try log.append(batch(time: 0), epoch: 9)
+        try log.makeDurable()
+        let point = log.recoveryPoint
+        try log.append(batch(time: 0), epoch: 11)
+        _ = try log.applyRetention(now: 1000, highWatermark: log.endOffset)
+        let (reopened, _) = try openLog(disk, from: point, start: log.startOffset)
+        #expect((reopened.startOffset, reopened.endOffset) == (log.endOffset, log.endOffset))
+        #expect(reopened.epochs.latest == nil)
+        try reopened.makeDurable()
+        #expect(try openLog(disk, from: reopened.recoveryPoint, start: log.startOffset).0.epochs.latest == nil)
+    }
+
     @Test func `by time: segments whose newest record is too old go, the active one too`() throws {
         let disk = SimulatedDisk()
         let log = try log(disk) { $0.retentionMs = 100 }

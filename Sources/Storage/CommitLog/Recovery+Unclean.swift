@@ -44,6 +44,8 @@ extension Recovery {
         let point = start.recoveryPoint ?? log.segments[0].baseOffset
         // Later epochs are found in the batches again.
         _ = log.epochs.truncate(to: point)
+        // Unless retention has deleted them. An empty log must not claim an older epoch for its last offset.
+        if point < log.segments[0].baseOffset, log.epochs.truncate(to: 0) { log.dirt.epochs.changed(from: point) }
         var end = log.segments[0].baseOffset
         var index = 0
         while index < log.segments.count {
