@@ -10,10 +10,10 @@ import pytest
 from confluent_kafka import AcknowledgeType, KafkaException
 
 import share_workers
-from broker import eventually
+from broker import eventually, needletail
 from cluster import metric
 from ensemble import is_reference
-from secured import SecuredCluster, sasl_config
+from secured import SecuredCluster, sasl_config, write_config
 from share_wire import Group
 from share_workers import drain, now_ms, poll, produce, share_consumer
 from test_forwarding import behind_a_balancer
@@ -130,5 +130,25 @@ def test_a_worker_needs_read_on_its_topic_but_nothing_on_the_dead_letter_topic(t
         assert {message.delivery_count() for message in drain(consumer, 3, AcknowledgeType.REJECT)} == {1}
         eventually(lambda: len(cluster.read("dead").get(0, [])) == 3, 20, what="dead letters")
         consumer.close()
+        check_the_permissions_of_the_queue_commands(cluster, write_config(tmp_path / "alice.properties", config))
     finally:
         cluster.shut_down()
+
+
+def check_the_permissions_of_the_queue_commands(cluster, credentials):
+    def queue(*words, code, then=()):
+        done = needletail("queue", *words, "--command-config", credentials, *then)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout + done.stderr
+
+    def allow(*resource_and_operations):
+        cluster.tool("acl", "add", "--user", "alice", *resource_and_operations)
+        time.sleep(0.5)
+
+    assert "group others: GROUP_AUTHORIZATION_FAILED" in queue("describe", "others", code=1)
+    allow("--group", "new", "--group", "workers.redrive", "--topic", "dead", "--operation", "read")
+    assert "needs describe-configs" in queue("work", "tasks", "-g", "new", code=1, then=["--", "true"])
+    allow("--group", "workers", "--topic", "tasks", "--operation", "describe-configs")
+    allow("--topic", "tasks", "--operation", "write")
+    assert "redrove 3 tasks" in queue("redrive", "workers", code=0)
+    assert "3 tasks accepted" in queue("work", "tasks", "-g", "workers", "-c", 3, code=0, then=["--", "true"])

@@ -117,9 +117,10 @@ final class TaskPool {
         let kind: ShareAcknowledgement.Kind = status == options.rejectCode ? .reject : .release
         let end = status > 0 ? "exited with \(status)" : entry.killReason ?? "was killed by signal \(-status)"
         if !options.quiet {
-            let action = kind == .reject ? "rejecting" : "releasing"
+            let (name, delivery) = (entry.task.name, entry.task.deliveryCount)
+            let retry = delivery >= deliveryLimit ?? .max ? "that was its last attempt" : "releasing the task"
             complain(
-                "\(entry.task.name), delivery \(entry.task.deliveryCount): the command \(end); \(action) the task"
+                "\(name), delivery \(delivery): the command \(end); \(kind == .reject ? "rejecting the task" : retry)"
             )
         }
         if kind == .release, status == 126 || status == 127 {
