@@ -38,7 +38,7 @@ struct PendingAcknowledgementsTests {
         #expect(send(.notLeaderOrFollower) == ["reject 1"])
         #expect(send(.shareSessionNotFound) == ["reject 1"])
         #expect(results().isEmpty)
-        pending.expire(at: deadline)
+        pending.expire(at: deadline, view: ClusterView())
         #expect(results() == ["1 SHARE_SESSION_NOT_FOUND"])
     }
 

@@ -634,7 +634,7 @@ def test_a_restricted_listener_shows_its_pages_and_says_why_the_rest_is_missing(
 
 def test_a_queue_shows_its_tasks_by_state_and_its_workers(console, cluster, topic):
     group, due = f"{MARKUP}/{topic}", now_ms() + 3_600_000
-    cluster.create(topic)
+    cluster.create(topic, [[1, 2, 3]])
     cluster.tool("queue", "reset", group, "--topic", topic, "--to", "earliest")
     producer = Producer(cluster.client_config())
     for number in range(7):

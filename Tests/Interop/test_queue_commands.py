@@ -11,7 +11,7 @@ import pytest
 from confluent_kafka import Producer
 
 from broker import binary, eventually, needletail
-from cluster import Cluster, logged
+from cluster import Cluster
 from ensemble import is_reference
 from share_workers import DELIVER_AT, drain, now_ms, produce, share_consumer
 
@@ -129,7 +129,7 @@ def test_the_first_tasks_of_a_re_created_topic_are_not_skipped(queue, has_settin
     with queue.worker("--", *ECHO) as worker:
         assert worker.stdout.readline() == "old\n"
         os.kill(worker.pid, signal.SIGSTOP)
-        queue.cluster.tool("topic", "delete", queue.name, "--yes")
+        queue.cluster.tool("topic", "delete", queue.name)
         queue.cluster.create(queue.name)
         queue.put(b"new")
         os.kill(worker.pid, signal.SIGCONT)
@@ -181,21 +181,19 @@ def test_an_idle_worker_exits_when_its_topic_is_deleted(queue):
     with queue.worker("--idle-exit", "1s", "--", *ECHO) as worker:
         assert worker.stdout.readline() == "a\n"
         queue.expect(inFlight=0)
-        queue.cluster.tool("topic", "delete", queue.name, "--yes")
+        queue.cluster.tool("topic", "delete", queue.name)
         assert worker.wait(20) == 0
 
 
 def test_an_unusable_dead_letter_topic_is_reported_and_keeps_the_task_pending(queue):
-    cluster = queue.cluster
-    cluster.tool("config", "set", "--topic", queue.name, "errors.deadletterqueue.group.enable=true")
-    queue.set(f"errors.deadletterqueue.topic.name={queue.name}")
-    queue.put(b"a")
-    assert "reads its own dead-letter topic" in queue.work(1, "sh", "-c", "exit 65").stderr
-    eventually(lambda: logged(cluster.servers[0], queue.name, "reads its own dead-letter topic"))
-    assert f"{queue.name} has 1 failed task" in cluster.tool("queue", "list")
     queue.set("errors.deadletterqueue.topic.name=typo")
+    queue.put(b"a")
+    assert "typo does not exist" in queue.work(1, "sh", "-c", "exit 65").stderr
+    assert f"{queue.name} has 1 failed task" in queue.cluster.tool("queue", "list")
     assert "typo does not exist" in queue.run("describe").stdout
-    assert cluster.values(queue.name)[0] == [b"a"]
+    queue.cluster.tool("config", "set", "--topic", queue.name, "errors.deadletterqueue.group.enable=true")
+    queue.set(f"errors.deadletterqueue.topic.name={queue.name}")
+    assert "reads its own dead-letter topic" in queue.run("describe").stdout
 
 
 def test_the_tasks_of_an_added_partition_count_before_a_worker_returns(queue):

@@ -11,6 +11,7 @@ from share_wire import (
     RENEW,
     Group,
     Session,
+    Task,
     Topic,
     dead_letter_topic,
     deliveries,
@@ -144,7 +145,10 @@ def test_single_tasks_and_dead_letters_from_a_compressed_batch_are_intact(cluste
         )
     assert producer.flush(30) == 0
     session = Session(group, topic)
-    session.settle(session.take(150))
+    (part,) = session.fetch(150, 10_000)["responses"][0]["partitions"]
+    assert [(run["firstOffset"], run["lastOffset"]) for run in part["acquiredRecords"]] == [(0, 149)]
+    assert len(part["records"]) < 50_000, "the compressed batch is smaller than these records"
+    session.settle([Task(0, offset, 1, None) for offset in range(150)])
     response = session.fetch(1, 10_000)
     original = {"offset": 150, "timestamp": began - 150, "key": b"150", "value": b"150" * 500, "headers": headers}
     assert records_in(response["responses"][0]["partitions"][0]["records"]) == [original]

@@ -67,7 +67,11 @@ struct PendingAcknowledgements: Sendable {
         }
     }
 
-    mutating func expire(at now: Instant) { end(with: nil) { $0.deadline <= now } }
+    /// Ends those whose time is over, or whose topic was deleted.
+    mutating func expire(at now: Instant, view: ClusterView) {
+        end(with: nil) { $0.deadline <= now }
+        end(with: .broker(.unknownTopicId, nil)) { view.name(of: $0.value.partition.topic) == nil }
+    }
 
     mutating func takeResults() -> [ShareClient.Result] {
         defer { results = [] }

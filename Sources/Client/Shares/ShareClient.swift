@@ -195,7 +195,7 @@ package struct ShareClient: ClientMachine, Sendable {
         var failures = cluster.takeFailures()
         repeat {
             for failure in failures { fail(failure.token, failure.error, at: now) }
-            pending.expire(at: now)
+            pending.expire(at: now, view: cluster.view)
             sendToLeaders(at: now)
             if isClosing, isIdle, !sessions.contains(where: \.session.isOpen) { membership.leave(at: now) }
             if cluster.viewAge > 0, let (call, target) = membership.nextCall(at: now) {

@@ -55,8 +55,6 @@ final class DeadLetterForwarder {
         guard let topic = loop.topology.topic(named: name), configs.image.topicIDs[name] == topic.id else {
             return fail("create topic \(name) with \(ShareConfig.acceptsDeadLetters)=true")
         }
-        // Each letter would be a new task, which fails again.
-        if topic.id == scope.key.topic { return fail("the group reads its own dead-letter topic") }
         guard queue.rules.copiesDeadRecords else { return produce(offsets, from: [], to: topic) }
         guard let log = scope.bounds, offsets[offsets.count - 1] < log.highWatermark else { return pause() }
         let read = ScatteredRead(log.reader, offsets: offsets, bound: log.highWatermark)
