@@ -34,7 +34,8 @@ from share_workers import DELIVER_AT, now_ms, poll, settle, share_consumer
 ASSETS = ROOT / "Sources/Programs/CAssets/console"
 MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
 HOUR_AGO = int(time.time() - 3600) * 1000
-SECTIONS = "topics groups queues transactions brokers reassignments znodes users acls quotas".split()
+SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "reassignments", "znodes"]
+SECTIONS += ["users", "acls", "quotas"]
 # The lowest contrast ratio of any text on the page, by WCAG's formula.
 LOWEST_CONTRAST = """() => {
     const channels = colour => colour.match(/[\\d.]+/g).map(Number);
