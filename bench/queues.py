@@ -43,16 +43,17 @@ def measure(binary: Path, cluster: Cluster, workload: tuple[int, int, str], seco
     """`rate` is the expected number of tasks per second, which sets the size of the backlog."""
     workers, per_fetch, mode = workload
     options = ["--workers", workers, "--max-records", per_fetch, "--acquire-mode", mode, "--duration", seconds]
-    options += ["--warmup", WARM_UP_SECONDS, "--tasks", int(1.3 * rate * (seconds + WARM_UP_SECONDS))]
+    options += ["--warmup", WARM_UP_SECONDS, "--tasks", int(1.3 * max(rate, 50_000) * (seconds + WARM_UP_SECONDS))]
     os.sync()
     compiling: list[tuple[float, float]] = []
     with subprocess.Popen(bench(binary, cluster, *options), stdout=subprocess.PIPE) as process:
         while process.poll() is None:
             compiling.append((time.time(), cluster.compiler_seconds()))
             time.sleep(0.1)
-        result = json.loads(process.communicate()[0])
+        output = process.communicate()[0]
     if process.returncode:
         raise SystemExit(f"{process.args!r} failed")
+    result = json.loads(output)
     start = result["startedAtMs"] / 1000
     during = [spent for at, spent in compiling if start <= at <= start + result["seconds"]] or [0.0]
     cpu_seconds = result["broker"]["cpuSeconds"] - max(0.0, during[-1] - during[0])
@@ -72,7 +73,7 @@ def backlog(options: argparse.Namespace, directory: Path) -> None:
     with ExitStack() as stack:
         clusters = [stack.enter_context(started(p, options.brokers, directory / n)) for n, p in programs.items()]
         for workload in WORKLOADS:
-            guess = 30_000 if workload[1] == 1 else 1_000_000
+            guess = 0 if workload[1] == 1 else 1_000_000
             rates = [
                 measure(options.needletail, c, workload, options.seconds, guess).tasks_per_second for c in clusters
             ]
