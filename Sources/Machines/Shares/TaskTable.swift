@@ -31,7 +31,11 @@ struct TaskTable {
     // MARK: - Entries
 
     subscript(offset: Int64) -> TaskEntry? {
-        mutating get { page(offset >> TaskPage.shift)?[offset] }
+        mutating get {
+            // Spares the reference counting of `page`.
+            if recent?.number == offset >> TaskPage.shift { return recent?[offset] }
+            return page(offset >> TaskPage.shift)?[offset]
+        }
         set {
             store(newValue, at: offset)
             markDirty(offset >> TaskPage.shift)

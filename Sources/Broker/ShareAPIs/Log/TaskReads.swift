@@ -52,7 +52,8 @@ private func forEachBatch(
 
 /// Reads the batches from an offset on.
 final class SequentialRead: Work, @unchecked Sendable {
-    private static let bytesMax: Int = 256 << 10
+    /// Larger buffers cost page faults, because malloc returns them to the system.
+    private static let bytesMax: Int = 120 << 10
     private static let decodedBytesMax: Int = 2 << 20
 
     let offset: Int64

@@ -61,11 +61,12 @@ final class TaskSource {
     ///   - fetch: what the response has room for, and whether it is empty so far.
     func select(count: Int, for fetch: PendingShareCall.Room, log: LogBounds, mayDelay: Bool) -> Selection {
         admit(untilReady: count, log: log, mayDelay: mayDelay)
-        var picker = Picker(count: count, room: fetch, rules: queue.rules)
+        var picker = TaskPicker(count: count, room: fetch, rules: queue.rules)
         // First those that were read on purpose, or lower offsets that keep becoming due could starve them.
         while let offset = rereadOffsets.first {
             if let entry = queue.entry(at: offset), entry.state == .ready, offset >= log.start,
-                let found = reread.find(offset), !picker.add(found, deliveries: entry.deliveries)
+                let found = reread.find(offset),
+                !picker.add(found.batch, found.index, deliveries: entry.deliveries)
             {
                 break
             }
@@ -73,20 +74,33 @@ final class TaskSource {
         }
         var lacksRecords = false
         if picker.isEmpty, rereadOffsets.isEmpty, emptyScanAt != queue.position.nextOffset {
-            for offset in queue.offsets(.ready, atMost: count) {
-                if offset < log.start {
-                    queue.expire(offset)
-                } else if let found = window.find(offset) ?? reread.find(offset) {
-                    guard picker.add(found, deliveries: queue.entry(at: offset)!.deliveries) else { break }
-                } else {
-                    lacksRecords = true
-                }
-            }
+            lacksRecords = pickLowest(count, with: &picker, logStart: log.start)
         }
         if lacksRecords { startReread(log: log) }
         if lacksRecords, isRereading, picker.isEmpty { emptyScanAt = queue.position.nextOffset }
         readAhead(log: log, demand: count)
         return picker.finish()
+    }
+
+    /// - Returns: whether some of the lowest ready records are not in memory.
+    private func pickLowest(_ count: Int, with picker: inout TaskPicker, logStart: Int64) -> Bool {
+        var lacksRecords = false
+        var rest = queue.offsets(.ready, atMost: count)[...]
+        while let first = rest.first {
+            guard first >= logStart, let (batch, _) = window.find(first) ?? reread.find(first) else {
+                if first < logStart { queue.expire(first) } else { lacksRecords = true }
+                rest.removeFirst()
+                continue
+            }
+            // The next offsets are mostly in the same batch.
+            while let offset = rest.first, let index = batch.index(of: offset) {
+                guard picker.add(batch, index, deliveries: queue.entry(at: offset)!.deliveries) else {
+                    return lacksRecords
+                }
+                rest.removeFirst()
+            }
+        }
+        return lacksRecords
     }
 
     /// Moves the queue's position through the window.
@@ -235,56 +249,5 @@ final class TaskSource {
         let bytes = window.reduce(0) { $0 + $1.byteCount } + reread.reduce(0) { $0 + $1.byteCount }
         services.cache.bytes += bytes - cachedBytes
         cachedBytes = bytes
-    }
-}
-
-/// Collects the records of one response for one partition, in offset order.
-private struct Picker {
-    private var countMax: Int
-    private var bytesLeft: Int
-    private let room: PendingShareCall.Room
-    private let rules: DeliveryRules
-    private var selection: TaskSource.Selection = TaskSource.Selection()
-    private var batch: TaskBatch?
-    private var indexes: [Int] = []
-
-    init(count: Int, room: PendingShareCall.Room, rules: DeliveryRules) {
-        (countMax, bytesLeft, self.room, self.rules) = (count, room.bytes, room, rules)
-    }
-
-    var isEmpty: Bool { selection.offsets.isEmpty }
-
-    /// - Returns: false if the response cannot take the record.
-    mutating func add(_ found: (batch: TaskBatch, index: Int), deliveries: UInt8) -> Bool {
-        let record = found.batch.records[found.index]
-        let isFirst = isEmpty && room.isEmpty
-        if deliveries > 0,
-            case let size = rules.responseSizeMax(afterDeliveries: Int(deliveries), requested: room.records),
-            size < room.records || Int(deliveries) >= rules.deliveryLimit - 1
-        {
-            // A record that may crash its consumer does not travel with the records of other partitions.
-            guard room.isEmpty, selection.offsets.count < size else { return false }
-            countMax = min(countMax, size)
-            selection.isExclusive = true
-        }
-        guard selection.offsets.count < countMax, isFirst || record.bytes.count <= bytesLeft else {
-            return false
-        }
-        if found.batch !== batch { flush(next: found.batch) }
-        indexes.append(found.index)
-        selection.offsets.append(record.offset)
-        bytesLeft -= record.bytes.count
-        return true
-    }
-
-    private mutating func flush(next: TaskBatch?) {
-        batch?.append(indexes, to: &selection.records)
-        indexes.removeAll(keepingCapacity: true)
-        (batch, bytesLeft) = (next, room.bytes - selection.records.count)
-    }
-
-    mutating func finish() -> TaskSource.Selection {
-        flush(next: nil)
-        return selection
     }
 }
