@@ -4,7 +4,8 @@
     python3 bench/queues.py [--kafka KAFKA_DIRECTORY]
 
 Workers finish a backlog of 100 B tasks in one partition. The sides alternate after a warm-up round, and each figure is
-the median of the rounds. Then a fresh broker holds a million scheduled tasks. Run it on an idle machine.
+the median of the rounds. With --kafka, its Java share consumer does the same. Then a fresh broker holds a million
+scheduled tasks. Run it on an idle machine.
 """
 
 import argparse
@@ -14,17 +15,19 @@ import statistics
 import subprocess
 import tempfile
 import time
-from contextlib import ExitStack
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from peers import Cluster, started
+from peers import Cluster, PerfTools, started
 
 # One task at a time, and the defaults of Kafka's Java client.
 MODES = [(1, "record_limit"), (500, "batch_optimized")]
 WORKLOADS = [(workers, *mode) for mode in MODES for workers in (1, 16, 200)]
 WARM_UP_SECONDS = 1
+JAVA_TASKS = 4_000_000
 
 
 @dataclass(frozen=True)
@@ -65,6 +68,15 @@ def ratio(ours: list[float], theirs: list[float]) -> str:
     return f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
 
 
+def print_row(workers: int, per_fetch: int, samples: list[list[Sample]]) -> None:
+    cells = [str(workers), str(per_fetch)]
+    for field, digits in (("tasks_per_second", 0), ("cpu_microseconds", 1)):
+        values = [[getattr(sample, field) for sample in side] for side in samples]
+        cells += [f"{statistics.median(side):,.{digits}f}" for side in values]
+        cells += [ratio(*values)] if len(values) == 2 else []
+    print("| " + " | ".join(cells) + " |", flush=True)
+
+
 def backlog(options: argparse.Namespace, directory: Path) -> None:
     programs = {"Needletail": options.needletail} | ({"Kafka": options.kafka} if options.kafka else {})
     names = list(programs) + (["ratio"] if options.kafka else [])
@@ -83,12 +95,52 @@ def backlog(options: argparse.Namespace, directory: Path) -> None:
                     sample = measure(options.needletail, clusters[side], workload, options.seconds, rates[side])
                     samples[side].append(sample)
                     rates[side] = max(rates[side], sample.tasks_per_second)
-            cells = [str(workload[0]), str(workload[1])]
-            for field, digits in (("tasks_per_second", 0), ("cpu_microseconds", 1)):
-                values = [[getattr(sample, field) for sample in side] for side in samples]
-                cells += [f"{statistics.median(side):,.{digits}f}" for side in values]
-                cells += [ratio(*values)] if options.kafka else []
-            print("| " + " | ".join(cells) + " |", flush=True)
+            print_row(workload[0], workload[1], samples)
+
+
+def measure_java(binary: Path, cluster: Cluster, tools: PerfTools, workers: int) -> Sample:
+    """The tool's own time includes joining the group, so this follows the group's offset instead."""
+    group, address = f"java-{time.time_ns()}", cluster.bootstrap
+
+    def queue(*words: str) -> bytes:
+        return subprocess.check_output([binary, "queue", *words, group, "-b", address, "--json"])
+
+    def progress(after: int) -> tuple[int, float, float]:
+        while (offset := json.loads(queue("describe"))["partitions"][0]["start"]) < after:
+            if run.done():
+                raise SystemExit(f"the Java consumer stopped at offset {offset}: {run.result()}")
+            time.sleep(0.3)
+        return offset, time.monotonic(), cluster.cpu_seconds()
+
+    queue("reset", "--topic", "bench", "--to", "earliest")
+    line = f"ShareConsumerPerformance --bootstrap-server {address} --topic bench --group {group} --threads {workers}"
+    with ThreadPoolExecutor() as pool:
+        run = pool.submit(tools.run, f"{line} --num-records {JAVA_TASKS} --timeout 30000")
+        first, last = progress(JAVA_TASKS // 10), progress(JAVA_TASKS * 8 // 10)
+    tasks, seconds, cpu_seconds = (b - a for a, b in zip(first, last, strict=True))
+    return Sample(tasks / seconds, 1e6 * cpu_seconds / tasks)
+
+
+def java(options: argparse.Namespace, directory: Path) -> None:
+    if not options.kafka:
+        return
+    print("\nKafka's Java share consumer:\n")
+    with ExitStack() as stack:
+        programs = {"java-needletail": options.needletail, "java-kafka": options.kafka}
+        clusters = [stack.enter_context(started(p, options.brokers, directory / n)) for n, p in programs.items()]
+        tools = stack.enter_context(closing(PerfTools(options.kafka, directory)))
+        for cluster in clusters:
+            fill = ["bench", "produce", "-b", cluster.bootstrap, "--create-topic", "--batch-bytes", "16KiB"]
+            fill += ["--record-size", "100", "--records", str(JAVA_TASKS)]
+            subprocess.run([options.needletail, *fill], stdout=subprocess.DEVNULL, check=True)
+            os.sync()
+            measure_java(options.needletail, cluster, tools, 1)
+        for workers in (1, 16):
+            samples: list[list[Sample]] = [[], []]
+            for number in range(options.rounds):
+                for side in (1, 0) if number % 2 else (0, 1):
+                    samples[side].append(measure_java(options.needletail, clusters[side], tools, workers))
+            print_row(workers, 500, samples)
 
 
 def anonymous_mb(cluster: Cluster) -> float:
@@ -120,10 +172,10 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=4, help="the measured time of one run")
     parser.add_argument("--spread", type=int, default=60, help="seconds within which the scheduled tasks become due")
-    parser.add_argument("--only", choices=["backlog", "scheduled"])
+    parser.add_argument("--only", choices=["backlog", "java", "scheduled"])
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="needletail-queues-") as directory:
-        for experiment in (backlog, scheduled):
+        for experiment in (backlog, java, scheduled):
             if options.only in (None, experiment.__name__):
                 experiment(options, Path(directory))
 
