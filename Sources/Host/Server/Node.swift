@@ -85,7 +85,7 @@ package final class Node: Sendable {
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
         http = open.ofHTTP.map {
             let routes = HTTPRoutes.make(broker, reactor, limits, state, settings: settings, logger: logger, console: console)
-            return HTTPServer($0, tls: https, respond: routes)
+            return HTTPServer($0, tls: https, admitBody: routes.admitBody, respond: routes.respond)
         }
         self.settings = settings
         self.broker = broker

@@ -18,6 +18,7 @@ final class RecordSocket {
     private(set) var isAtEnd: Bool = false
     /// Nothing more can be sent.
     private(set) var isBroken: Bool = false
+    private(set) var receivedCount: Int = 0
     private let descriptor: Int32
     private var unread: [UInt8] = []
     private var unreadStart: Int = 0
@@ -32,6 +33,7 @@ final class RecordSocket {
 
     init(descriptor: Int32) { self.descriptor = descriptor }
 
+    var bufferedCount: Int { unread.count + unsent.count }
     var hasUnread: Bool { !unread.isEmpty }
     var unsentCount: Int { unsent.count - unsentStart }
 
@@ -112,6 +114,7 @@ final class RecordSocket {
             if count == 0 || (count < 0 && errno != EAGAIN) { isAtEnd = true }
             // A short read has emptied the socket.
             receiveAllowance = count == asked ? receiveAllowance - count : 0
+            receivedCount &+= max(0, count)
             return max(0, count)
         }
         return 0

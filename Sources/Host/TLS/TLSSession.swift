@@ -55,6 +55,21 @@ package final class TLSSession {
     /// A `write` has returned `wantsWrite` and is not complete yet.
     package var hasUnsentOutput: Bool { unreportedCount > 0 || socket.unsentCount > 0 }
 
+    /// Ciphertext that waits in either direction, including OpenSSL's buffer for a partial record.
+    package var bufferedBytes: Int {
+        let isInRecord = SSL_rstate_string(handle.pointer).map { strcmp($0, "RB") == 0 } ?? false
+        return socket.bufferedCount + (isInRecord ? 17 << 10 : 0)
+    }
+
+    package static var handshakeBytesMin: Int { 48 << 10 }
+
+    /// An upper estimate of an unfinished handshake's memory. OpenSSL allocates a message's announced length at once,
+    /// and allows over 100 KiB for these two.
+    package var handshakeBytes: Int {
+        let mayBeLarge = [TLS_ST_SR_CLNT_HELLO, TLS_ST_SR_CERT].contains(SSL_get_state(handle.pointer))
+        return Self.handshakeBytesMin + 2 * socket.receivedCount + (mayBeLarge ? 176 << 10 : 0)
+    }
+
     /// Call until it returns `done`. With TLS 1.3, a client learns only from its first `read` that the server has
     /// rejected its certificate.
     package func handshake() -> Outcome {

@@ -55,6 +55,11 @@ package final class WebConsole: Sendable {
         -> APIAccess.Caller
     {
         if operation.access == "public" {
+            let limit = HTTPRequestLimits.anonymousBodyBytesMax
+            guard request.body.count <= limit else {
+                throw APIError(
+                    413, "BODY_TOO_LARGE", "The body of this request may have at most \(limit) bytes.")
+            }
             return operation.id == "getSession"
                 ? try host.access.identify(request) : host.access.anonymous(at: request.peer)
         }

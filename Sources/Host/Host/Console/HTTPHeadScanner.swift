@@ -17,6 +17,8 @@ package struct HTTPHeadScanner {
     package private(set) var method = ""
     /// Known as soon as the target has begun, even if the request line never ends.
     package private(set) var isForAPI = false
+    package private(set) var path = ""
+    package private(set) var fields: [(name: String, value: String)] = []
     /// `Int.max` if it overflows.
     package private(set) var contentLength: Int?
 
@@ -55,9 +57,21 @@ package struct HTTPHeadScanner {
         if line.contains(UInt8(ascii: "\r")) || !(lineCount == 0 ? isRequestLine : isFieldLine) {
             isMalformed = true
         }
+        if !isMalformed { keepLine() }
         readContentLength()
         lineCount += 1
         line.removeAll(keepingCapacity: true)
+    }
+
+    private mutating func keepLine() {
+        if lineCount == 0 {
+            let target = line.split(separator: UInt8(ascii: " "))[1]
+            path = String(decoding: target.prefix { $0 != UInt8(ascii: "?") }, as: UTF8.self)
+        } else if let colon = line.firstIndex(of: UInt8(ascii: ":")) {
+            let value = line[(colon + 1)...].reversed().drop { $0 <= 0x20 }.reversed()
+            fields.append(
+                (String(decoding: line[..<colon], as: UTF8.self), String(decoding: value, as: UTF8.self)))
+        }
     }
 
     private mutating func readStartOfRequestLine() {

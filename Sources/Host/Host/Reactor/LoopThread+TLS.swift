@@ -20,6 +20,10 @@ extension LoopThread {
             let (mailbox, key) = (mailbox, connection.key)
             // With no events requested, epoll would still report a hangup while the pool has the session.
             guard nt_epoll_remove(epoll, connection.descriptor) == 0 else { return drop(connection) }
+            // An ordinary handshake that waits for the pool counts against the pool's own limit.
+            if connection.unauthenticatedBytes < 2 * TLSSession.handshakeBytesMin {
+                charge(connection, unauthenticatedBytes: 0)
+            }
             if !context.handshakePool.submit(handshake, done: { mailbox.post(.handshakeStepped(key)) }) {
                 refuse(connection, .overloaded)
             }
@@ -44,10 +48,31 @@ extension LoopThread {
         guard nt_epoll_add(epoll, connection.descriptor, connection.interest, key.word) == 0 else {
             return drop(connection)
         }
-        if connection.handshake == nil { sendAndResume(connection) }
+        if connection.handshake == nil { return sendAndResume(connection) }
+        charge(connection, unauthenticatedBytes: handshake.session?.handshakeBytes ?? 0)
+    }
+
+    func charge(_ connection: SocketConnection, unauthenticatedBytes bytes: Int) {
+        guard bytes != connection.unauthenticatedBytes else { return }
+        connection.unauthenticatedBytes = bytes
+        if connection.memory == nil {
+            authenticationMemory.quorum.charge(connection.key, bytes: bytes)
+        } else {
+            authenticationMemory.clients.charge(connection.key, bytes: bytes)
+        }
+    }
+
+    func enforceAuthenticationBudget() {
+        guard authenticationMemory.clients.isExceeded || authenticationMemory.quorum.isExceeded else {
+            return
+        }
+        for key in authenticationMemory.clients.excess() + authenticationMemory.quorum.excess() {
+            if let connection = connections[key] { refuse(connection, .memoryExceeded) }
+        }
     }
 
     func closeUnauthenticated() {
+        enforceAuthenticationBudget()
         while let key = authenticationDeadlines.takeDue(now.instant) {
             guard let connection = connections[key] else { continue }
             let awaitsAuthentication = connection.broker.awaitsAuthentication

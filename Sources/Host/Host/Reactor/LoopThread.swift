@@ -31,6 +31,8 @@ final class LoopThread<Logic: LoopLogic> {
     var sendQueue: [SocketConnection] = []
     var bufferedInputQueue: [SocketConnection] = []
     var authenticationDeadlines: AuthenticationDeadlines
+    /// Separate, so that clients cannot displace the handshakes of other nodes.
+    var authenticationMemory: (clients: AuthenticationMemory, quorum: AuthenticationMemory)
     var coalescedReads = CoalescedReads()
     /// Made with the first write that the logic wants.
     var writes: WriteRing?
@@ -66,6 +68,7 @@ final class LoopThread<Logic: LoopLogic> {
         now = SystemClock.now()
         idle = IdleWheel(idleNanoseconds: settings.idleNanoseconds, now: now.instant)
         authenticationDeadlines = AuthenticationDeadlines(timeoutMs: settings.authenticationTimeoutMs)
+        authenticationMemory = (.forClients(sharedBy: id == .quorum ? 2 : settings.dataLoops), .forQuorum)
         lastTrim = now.instant
         nextLook = Instant(nanoseconds: now.instant.nanoseconds + settings.lookNanoseconds)
         shared = .allocate(byteCount: Self.sharedBytes, alignment: 4096)
@@ -136,6 +139,7 @@ final class LoopThread<Logic: LoopLogic> {
     func readAndSettle(_ connection: SocketConnection) {
         read(connection)
         settleConnections()
+        if connection.unauthenticatedBytes > 0 { enforceAuthenticationBudget() }
         now = SystemClock.now()
     }
 
@@ -275,6 +279,7 @@ final class LoopThread<Logic: LoopLogic> {
     private func move(_ connection: SocketConnection, to target: LoopID) {
         guard nt_epoll_remove(epoll, connection.descriptor) == 0 else { return drop(connection) }
         CoalescedReads.cancel(connection)
+        charge(connection, unauthenticatedBytes: 0)
         let broker = connection.broker
         broker.hostIndex = -1
         connections.remove(connection)
@@ -339,12 +344,15 @@ final class LoopThread<Logic: LoopLogic> {
         connection.keptCount = 0
         connection.elsewhereBytes = 0
         account(connection, isFrameOver: true)
+        charge(connection, unauthenticatedBytes: 0)
         connection.limits?.release(connection.broker.peer)
     }
 
     /// Watches the socket for what can be done with it just now.
     func updateInterest(_ connection: SocketConnection) {
         guard connection.broker.hostIndex >= 0, connection.handshake == nil else { return }
+        let isUnknown = connection.broker.awaitsAuthentication || connection.greetBy != nil
+        charge(connection, unauthenticatedBytes: isUnknown ? connection.bufferedBytes : 0)
         var interest: UInt32 = 0
         if connection.awaitsPlace {
             interest |= NT_PEER_CLOSED  // Of one that is read the end is read too.

@@ -47,6 +47,9 @@ extension HandshakeFailure {
         cause: "the peer closed the connection during the TLS handshake")
     static let overloaded: HandshakeFailure = HandshakeFailure(
         cause: "too many TLS handshakes are waiting; limit them with max.connection.creation.rate")
+    static let memoryExceeded: HandshakeFailure = HandshakeFailure(
+        cause:
+            "unauthenticated connections exceed their memory budget; limit them with max.connections.per.ip")
     static let handshakeTimeout: HandshakeFailure = HandshakeFailure(
         cause: "the TLS handshake did not finish within connection.authentication.timeout.ms")
     static let authenticationTimeout: HandshakeFailure = HandshakeFailure(

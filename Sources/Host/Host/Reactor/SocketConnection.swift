@@ -37,6 +37,8 @@ final class SocketConnection {
     /// Nil until the peer has pipelined requests.
     var waiting: CoalescedReads.Waiting?
 
+    /// Its charge in `AuthenticationMemory`.
+    var unauthenticatedBytes = 0
     /// What it has taken of `memory`.
     var takenBytes = 0
     /// The length of the frame in hand, when there is a place for all of it; else 0.
@@ -95,6 +97,8 @@ final class SocketConnection {
 
     /// Output that has left `broker.output` is encrypted, and waits for the socket.
     var hasUnsentRecords: Bool { tls?.hasUnsentOutput ?? false }
+
+    var bufferedBytes: Int { storage.count + broker.output.byteCount + (tls?.bufferedBytes ?? 0) }
 
     var kept: UnsafeMutableRawBufferPointer { UnsafeMutableRawBufferPointer(rebasing: storage[..<keptCount]) }
 }

@@ -67,6 +67,11 @@ package final class APIAccess: Sendable {
         return Caller(principal: principal, address: request.peer, needsLogin: false, isRestricted: false)
     }
 
+    /// Refuses a caller who must log in before the body is read.
+    func refusal(ofHead head: HTTPServer.Request) -> HTTPServer.Answer? {
+        do { return try identify(head).needsLogin ? demandLogin(head) : nil } catch { return error.response }
+    }
+
     package func anonymous(at address: String) -> Caller {
         let isOptedIn = allowsAnonymous && !policy.refusesAnonymousClients
         return Caller(

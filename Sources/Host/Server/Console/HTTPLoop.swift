@@ -19,6 +19,7 @@ final class HTTPLoop {
     private let listener: OpaquePointer
     private let mailbox: Mailbox<Message>
     private let timeouts: HTTPServer.Timeouts
+    private let admitBody: HTTPServer.AdmitBody?
     private let respond: HTTPServer.Respond
     private let tls: (listener: ListenerTLS, refusals: RefusalLog)?
     /// By the responder of the connection.
@@ -32,7 +33,8 @@ final class HTTPLoop {
     init(
         _ descriptor: Int32, _ mailbox: Mailbox<Message>,
         _ tls: (listener: ListenerTLS, refusals: RefusalLog)?,
-        _ timeouts: HTTPServer.Timeouts, _ respond: @escaping HTTPServer.Respond
+        _ timeouts: HTTPServer.Timeouts, _ admitBody: HTTPServer.AdmitBody?,
+        _ respond: @escaping HTTPServer.Respond
     ) {
         var on: Int32 = 1  // Accepted sockets inherit the option.
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
@@ -44,6 +46,7 @@ final class HTTPLoop {
         self.listener = evhttp_bound_socket_get_listener(socket)
         self.mailbox = mailbox
         self.timeouts = timeouts
+        self.admitBody = admitBody
         self.respond = respond
         self.tls = tls
         evhttp_set_max_headers_size(http, HTTPRequestLimits.headBytesMax)
@@ -108,7 +111,11 @@ final class HTTPLoop {
         bufferevent_getcb(stream, nil, nil, nil, &argument)
         guard let connection = OpaquePointer(argument) else { return }
         precondition(evhttp_connection_get_bufferevent(connection) == stream, "Unsupported libevent version.")
-        let responder = HTTPResponder(connection, timeouts) { [unowned self] closed in
+        let responder = HTTPResponder(connection, timeouts) { [admitBody, unowned accepted] head in
+            var head = head
+            accepted.identify(&head)
+            return admitBody?(head)
+        } onClose: { [unowned self] closed in
             streams.removeValue(forKey: ObjectIdentifier(closed))?.willClose()
             connections.removeAll { $0 === closed }
         }

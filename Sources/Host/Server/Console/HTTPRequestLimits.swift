@@ -7,6 +7,16 @@ package enum HTTPRequestLimits {
     /// Enough for a record of 1 MiB in Base64.
     package static let apiBodyBytesMax: Int = 2 << 20
 
+    /// For a login, and for any body whose sender has not been identified.
+    package static let anonymousBodyBytesMax: Int = 16 << 10
+
+    /// Whether the sender must be identified before more of the body is read.
+    static func needsAdmission(_ head: HTTPHeadScanner, bodyBytes: Int) -> Bool {
+        head.isForAPI && head.isValid
+            && (head.contentLength ?? 0 > anonymousBodyBytesMax
+                || bodyBytes > anonymousBodyBytesMax + headBytesMax)
+    }
+
     /// - Parameter bodyBytes: received so far, including chunk headers.
     /// - Returns: the response, if a request to the API is already known to be too large.
     static func refusal(of head: HTTPHeadScanner, bodyBytes: Int) -> HTTPServer.Answer? {

@@ -17,6 +17,7 @@ final class HTTPResponder {
 
     private let connection: OpaquePointer
     private let timeouts: HTTPServer.Timeouts
+    private let admitBody: (HTTPServer.Request) -> HTTPServer.Answer?
     private let onClose: (HTTPResponder) -> Void
     private var deadline: OpaquePointer?
     private var watchers: (input: OpaquePointer?, output: OpaquePointer?)
@@ -25,6 +26,7 @@ final class HTTPResponder {
     private var pending: (id: Int, request: UnsafeMutablePointer<evhttp_request>)?
     private var keepsAlive = false
     private var isDiscarding = false
+    private var isBodyAdmitted = false
     private var bodyStream: HTTPBodyStream?
     /// Of the current request, and of any that were sent with it.
     private var bytesRead = 0
@@ -32,10 +34,12 @@ final class HTTPResponder {
     /// The caller must retain the responder until `onClose` is called.
     init(
         _ connection: OpaquePointer, _ timeouts: HTTPServer.Timeouts,
+        admitBody: @escaping (HTTPServer.Request) -> HTTPServer.Answer?,
         onClose: @escaping (HTTPResponder) -> Void
     ) {
         self.connection = connection
         self.timeouts = timeouts
+        self.admitBody = admitBody
         self.onClose = onClose
         let context = Unmanaged.passUnretained(self).toOpaque()
         let base = evhttp_connection_get_base(connection)
@@ -168,7 +172,7 @@ final class HTTPResponder {
         bufferevent_setcb(stream, nil, nil, onEvent, UnsafeMutableRawPointer(connection))
         isDiscarding = true
         discardInput()
-        let head = headers(of: answer).reduce("HTTP/1.1 \(answer.status) Request Too Large\r\n") { $0 + "\($1.name): \($1.value)\r\n" }
+        let head = headers(of: answer).reduce("HTTP/1.1 \(answer.status) Request Refused\r\n") { $0 + "\($1.name): \($1.value)\r\n" }
         let bytes = Array((head + "\r\n").utf8) + answer.body
         bufferevent_write(stream, bytes, bytes.count)
         bufferevent_enable(stream, Int16(EV_READ | EV_WRITE))
@@ -215,7 +219,13 @@ final class HTTPResponder {
             // evhttp has no call to fail a partial request. It responds to this invalid line with 400.
             if scanner.isMalformed { return _ = evbuffer_prepend(input, "?\r\n", 3) }
         }
-        if let refusal = HTTPRequestLimits.refusal(of: scanner, bodyBytes: bytesRead - scanner.byteCount) { refuse(refusal) }
+        let bodyBytes = bytesRead - scanner.byteCount
+        if let refusal = HTTPRequestLimits.refusal(of: scanner, bodyBytes: bodyBytes) { return refuse(refusal) }
+        guard !isBodyAdmitted, HTTPRequestLimits.needsAdmission(scanner, bodyBytes: bodyBytes) else { return }
+        var head = HTTPServer.Request(method: scanner.method, path: scanner.path, query: "")
+        for (name, value) in scanner.fields { head.headers.add(name: name, value: value) }
+        head.authorization = head.headers["authorization"].first
+        if let refusal = admitBody(head) { refuse(refusal) } else { isBodyAdmitted = true }
     }
 
     private func outputChanged(_ change: evbuffer_cb_info) {
@@ -235,6 +245,7 @@ final class HTTPResponder {
         } else if phase == .writing, length == 0 {
             guard keepsAlive else { return linger() }
             (phase, scanner, keepsAlive, bytesRead) = (.reading, HTTPHeadScanner(), false, 0)
+            isBodyAdmitted = false
             setDeadline(timeouts.idleMs)
             didRead(evbuffer_get_length(input))
         }

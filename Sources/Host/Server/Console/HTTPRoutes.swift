@@ -20,7 +20,7 @@ enum HTTPRoutes {
         _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState,
         settings: BrokerSettings,
         logger: Logger, console: ((ConsoleHost) -> HTTPServer.Respond)?
-    ) -> HTTPServer.Respond {
+    ) -> (admitBody: HTTPServer.AdmitBody, respond: HTTPServer.Respond) {
         // The admin clients of a controller-only node are those of its controller listeners.
         let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
             .map(\.name)
@@ -40,16 +40,17 @@ enum HTTPRoutes {
         ) { state.phase == .ready }
         let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
 
-        return { request, respond in
+        let consoleIsOff = HTTPServer.Answer.error(
+            404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true.")
+        let admitBody: HTTPServer.AdmitBody = { head in
+            consoleRoutes == nil
+                ? consoleIsOff : originGuard.refusal(of: head) ?? access.refusal(ofHead: head)
+        }
+        let respond: HTTPServer.Respond = { request, respond in
             if request.isForAPI
                 || !request.isPost && (request.path == "/" || request.path.hasPrefix("/assets/"))
             {
-                guard let consoleRoutes else {
-                    return respond(
-                        .error(
-                            404, "NOT_FOUND", "The console and its API are off. Set http.console.enable=true."
-                        ))
-                }
+                guard let consoleRoutes else { return respond(consoleIsOff) }
                 return consoleRoutes(request, respond)
             }
             // Only browsers send this header, and they always do with a POST.
@@ -60,6 +61,7 @@ enum HTTPRoutes {
             }
             operatorRoutes(request, respond)
         }
+        return (admitBody, respond)
     }
 
     private static func isLoopback(_ host: String) -> Bool {

@@ -54,6 +54,9 @@ package final class HTTPServer: Sendable {
     package typealias Respond =
         @Sendable (_ request: Request, _ answer: @escaping @Sendable (Answer?) -> Void) -> Void
 
+    /// Gets the head of an API request with a large body. Returns the refusal, or nil if the body may be read.
+    package typealias AdmitBody = @Sendable (_ head: Request) -> Answer?
+
     /// Absolute deadlines: transferring a few bytes at a time does not extend them.
     package struct Timeouts: Sendable {
         /// For a connection's first request head, for each request body, and for writing each response.
@@ -72,10 +75,10 @@ package final class HTTPServer: Sendable {
     ///   - tls: nil for plain HTTP.
     package init(
         _ listener: OpenListener, tls: (listener: ListenerTLS, refusals: RefusalLog)? = nil, timeouts: Timeouts = Timeouts(),
-        respond: @escaping Respond
+        admitBody: AdmitBody? = nil, respond: @escaping Respond
     ) {
         // Created here so that its descriptors exist before the broker reports ready. Only the new thread uses it.
-        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, respond)
+        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, admitBody, respond)
         HostThread("http") { [hasEnded] in
             loop.run()
             hasEnded.withLock { $0 = true }
