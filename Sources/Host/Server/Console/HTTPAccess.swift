@@ -43,7 +43,7 @@ final class HTTPAccess: Sendable {
     func mayDescribe(_ request: HTTPServer.Request) -> Bool {
         guard broker.config.authorizer != nil else { return true }
         let image = currentImage
-        switch authenticator.authenticate(request, image: image) {
+        switch authenticate(request, image: image) {
         case .authenticated(let principal): return allows(.describe, principal, request, image)
         case .failed(let failure, let scheme): audit.logFailure(failure, scheme: scheme, request)
         case .anonymous, .throttled: break
@@ -61,10 +61,20 @@ final class HTTPAccess: Sendable {
         broker.startupSecurity.image(insteadOf: broker.topology.current().image)
     }
 
+    private func authenticate(_ request: HTTPServer.Request, image: ClusterImage) -> HTTPAuthenticator.Outcome
+    {
+        if request.authorization != nil, request.certificateSubject == nil, policy.requiresCertificateWithSASL
+        {
+            let reason = "Every SASL listener also requires a client certificate, and so does the HTTP port."
+            return .failed(SASLFailure(reason: reason), scheme: "none")
+        }
+        return authenticator.authenticate(request, image: image)
+    }
+
     private func require(_ operation: Access.Operation, for request: HTTPServer.Request) -> Decision {
         let image = currentImage
         let remedy = "Send a user and password (Basic), an OAuth token (Bearer) or a client certificate."
-        switch authenticator.authenticate(request, image: image) {
+        switch authenticate(request, image: image) {
         case .anonymous:
             audit.logFailure(SASLFailure(reason: "The request has no credentials."), scheme: "none", request)
             return unauthorized("Authentication is required. \(remedy)")
