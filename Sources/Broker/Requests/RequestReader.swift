@@ -81,10 +81,6 @@ package final class RequestReader {
                 return false
             }
             let frame = UnsafeMutableRawBufferPointer(rebasing: bytes[consumed + 4..<consumed + 4 + length])
-            if isProduce, !connection.client.hasProduced {
-                connection.client.hasProduced = true
-                if connections.quotas.delaysFirstProduce(frame, on: connection) { return false }
-            }
             connection.client.delayedRequest?.nextRequestArrived(
                 apiKey: apiKey, frame: UnsafeRawBufferPointer(frame))
             guard connection.mayBegin(overlapping: isProduce && mayOverlap(on: connection)) else {

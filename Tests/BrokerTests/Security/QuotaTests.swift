@@ -51,19 +51,20 @@ struct QuotaTests {
         for _ in 0..<3 { #expect(try harness.ask(produce, from: peer).throttleTimeMs == 0) }
     }
 
-    @Test func `a producer that reconnects first waits for its debt`() throws {
+    @Test func `a new connection gets its response at once, and is then muted for the whole debt`() throws {
         let harness = LoopHarness()
         let topic = try harness.addTopic("t")
         let produce = makeProduce(topic, makeBatch([record, record, record]))
         set(.producerByteRate, 1000, in: harness)
         let delay = try harness.ask(produce, from: harness.connect()).throttleTimeMs
         let again = harness.connect()
+        let debt = try harness.ask(produce, from: again).throttleTimeMs
+        #expect(debt > delay)
         harness.send(produce, from: again)
-        harness.advance(milliseconds: Int64(delay) - 10)
-        #expect(topic.partition(0)?.logEnd == 3)
+        harness.advance(milliseconds: Int64(debt) - 10)
+        #expect(topic.partition(0)?.logEnd == 6)
         harness.advance(milliseconds: 20)
         #expect(try harness.answer(to: ProduceRequest.self, from: again) != nil)
-        #expect(topic.partition(0)?.logEnd == 6)
     }
 
     @Test func `a request that throttling delays past the session's end is still served`() throws {

@@ -34,7 +34,6 @@ package final class ClientState {
     var topicTraffic: TopicClients.Leases = TopicClients.Leases()
     /// Since the last authentication.
     var throttledNanoseconds: Int64 = 0
-    var hasProduced: Bool = false
     var produceTopologyVersion: UInt64 = 0
     var affinity: LoopAffinity = LoopAffinity()
     var spent: TurnShares.Spent = TurnShares.Spent()

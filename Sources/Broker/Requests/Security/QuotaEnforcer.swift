@@ -61,19 +61,6 @@ package final class QuotaEnforcer {
         }
     }
 
-    /// Makes a new connection wait for its client's debt, or reconnecting would avoid every delay.
-    @inline(never)
-    func delaysFirstProduce(_ frame: UnsafeMutableRawBufferPointer, on connection: BrokerConnection) -> Bool {
-        guard loop.hasQuotas else { return false }
-        // After the API key, version and correlation id. The dispatcher reports a malformed header.
-        var at = 8
-        let range = try? readStringRange(frame.bytes, &at, flexible: false, "clientId")
-        let clientID = range.map { String(decoding: frame[$0], as: UTF8.self) } ?? ""
-        guard let bucket = resolve(connection.client, clientID: clientID)?.produce else { return false }
-        throttle(connection, bucket.delayMs(at: loop.now), by: bucket)
-        return connection.throttledUntil != nil
-    }
-
     private static func isExempt(_ apiKey: Int16) -> Bool {
         [ApiKey.apiVersions, .saslHandshake, .saslAuthenticate].contains { $0.rawValue == apiKey }
     }
