@@ -35,6 +35,9 @@ struct TLSMaterial: Sendable {
     /// A failure is reported at the next check, if it persists: a key and its trust store are not replaced at once.
     private var pendingFailure: Source?
     private var hasFailed: Bool = false
+    /// A failure can end while the files stay the same: a certificate becomes valid, or descriptors become free.
+    private var retryAt: Instant = .distantFuture
+    private static let retryMs: Int64 = 2000
 
     init(_ definition: TLSListenerSettings, role: Role, logger: Logger) throws(TLSError) {
         self.definition = definition
@@ -78,13 +81,13 @@ struct TLSMaterial: Sendable {
     mutating func reloadIfChanged(_ logger: Logger) {
         var source = configured
         source.stamps = (try? source.settings.get()).map(Self.stamps) ?? []
-        if source == attempted { return }
+        if source == attempted, SystemClock.instant() < retryAt { return }
         if !hasFailed, source.settings == attempted.settings, source.stamps == attempted.stamps { return }
         do throws(TLSError) {
             let contexts = try Self.load(source.settings.get(), role)
             try checkReplacement(contexts, source)
             listener.replace(contexts)
-            (attempted, hasFailed, pendingFailure) = (source, false, nil)
+            (attempted, hasFailed, pendingFailure, retryAt) = (source, false, nil, .distantFuture)
             logger.info(
                 "Reloaded TLS settings.",
                 metadata: [
@@ -92,6 +95,8 @@ struct TLSMaterial: Sendable {
                     "not.after": "\(contexts.chain.first?.notAfter ?? "")",
                 ])
         } catch {
+            retryAt = SystemClock.instant().adding(milliseconds: Self.retryMs)
+            if source == attempted { return }
             guard pendingFailure == source else { return pendingFailure = source }
             (attempted, hasFailed) = (source, true)
             listener.countReloadFailure()

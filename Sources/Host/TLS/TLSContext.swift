@@ -147,6 +147,16 @@ package final class TLSContext: @unchecked Sendable {  // The SSL_CTX is not mod
             source, password: settings.trustStorePassword, readsKey: false, property: property
         )
         .certificates
+        // Without key identifiers, OpenSSL would try only the first CA of a name.
+        if Set(trusted.map { X509_subject_name_hash($0.pointer) }).count < trusted.count {
+            X509_STORE_set_check_issued(SSL_CTX_get_cert_store(pointer)) { _, certificate, issuer in
+                ERR_set_mark()
+                defer { ERR_pop_to_mark() }
+                let hasName =
+                    X509_NAME_cmp(X509_get_subject_name(issuer), X509_get_issuer_name(certificate)) == 0
+                return hasName && X509_verify(certificate, X509_get0_pubkey(issuer)) == 1 ? 1 : 0
+            }
+        }
         for certificate in trusted {
             let isAnnounced = role == .server && trusted.count <= Self.announcedIssuersMax
             guard X509_STORE_add_cert(SSL_CTX_get_cert_store(pointer), certificate.pointer) == 1,

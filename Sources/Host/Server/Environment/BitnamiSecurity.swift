@@ -146,6 +146,7 @@ struct BitnamiSecurity {
         ] {
             if let text = EnvironmentVariables.contents(ofFile: path(file), for: place, &properties) {
                 properties.set(property, text, place: place)
+                properties.pemFiles[text] = path(file)
             }
         }
     }

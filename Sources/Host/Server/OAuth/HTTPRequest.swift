@@ -159,7 +159,8 @@ struct HTTPRequest: Sendable {
         }
         evhttp_request_set_error_cb(request) { Progress.from($1).failed($0) }
         let common: [(name: String, value: String)] = [
-            ("Host", remote.authority), ("Accept", "application/json"), ("Connection", "close"),
+            ("Host", remote.authority), ("Accept", "application/json, application/jwk-set+json"),
+            ("Connection", "close"),
             ("User-Agent", "needletail"),
         ]
         for (name, value) in common + headers {

@@ -1,7 +1,9 @@
 import Authentication
+import Synchronization
 import TLS
 
 /// Keeps a key set (JWKS) current. When a refresh fails, the previous keys stay in use.
+/// A valid set without keys is no failure: it withdraws them all.
 final class KeySetSource: Sendable {
     struct Settings: Equatable, Sendable {
         var endpoint: OAuthEndpoint
@@ -12,10 +14,12 @@ final class KeySetSource: Sendable {
 
     private static let timeoutMs: Int64 = 10_000
     private static let refreshMinMs: Int64 = 100
+    private static let filePollMs: Int64 = 1000
 
     let settings: Settings
     let keys: SharedKeySet
     private let refresher: Refresher
+    private let loadedDocument: Mutex<[UInt8]?> = Mutex(nil)
 
     init(_ settings: Settings) {
         let refresher = Refresher(backoff: settings.backoff)
@@ -30,30 +34,36 @@ final class KeySetSource: Sendable {
         onChange: @escaping @Sendable ([String]) -> Void, onFailure: @escaping @Sendable (OAuthError) -> Void
     ) throws(OAuthError) {
         let load: Refresher.Load = { [self] () throws(OAuthError) in
-            let (previous, loaded) = (keys.current, try fetch())
-            keys.replace(with: loaded)
-            if previous.count != loaded.count || previous.keyIDs != loaded.keyIDs { onChange(loaded.keyIDs) }
-            return max(settings.refreshMs, Self.refreshMinMs)
+            if try replaceKeys(with: fetch()) { onChange(keys.current.keyIDs) }
+            let limitMs: Int64 = if case .file = settings.endpoint { Self.filePollMs } else { .max }
+            return max(min(settings.refreshMs, limitMs), Self.refreshMinMs)
         }
         try refresher.start(load, onFailure: onFailure)
     }
 
     func stop() { refresher.stop() }
 
-    private func fetch() throws(OAuthError) -> JSONWebKeySet {
-        let document: [UInt8]
+    /// - Returns: whether the key ids have changed.
+    private func replaceKeys(with document: [UInt8]) throws(OAuthError) -> Bool {
+        let (previous, previousDocument) = (keys.current, loadedDocument.withLock { $0 })
+        if document == previousDocument { return false }
+        do {
+            keys.replace(with: try JSONWebKeySet(parsing: document, allowsEmpty: previousDocument != nil))
+        } catch {
+            throw OAuthError(error.description)
+        }
+        loadedDocument.withLock { $0 = document }
+        return previous.count != keys.current.count || previous.keyIDs != keys.current.keyIDs
+    }
+
+    private func fetch() throws(OAuthError) -> [UInt8] {
         switch settings.endpoint {
-        case .file(let path): document = try OAuthEndpoint.read(file: path)
+        case .file(let path): return try OAuthEndpoint.read(file: path)
         case .remote(let remote):
             let response = try HTTPRequest(remote: remote, tls: settings.tls, timeoutMs: Self.timeoutMs)
                 .send()
             guard response.status == 200 else { throw response.failure() }
-            document = response.body
-        }
-        do {
-            return try JSONWebKeySet(parsing: document)
-        } catch {
-            throw OAuthError(error.description)
+            return response.body
         }
     }
 }

@@ -1,3 +1,4 @@
+import Authentication
 package import Logging
 
 /// The part of the SASL configuration that does I/O: key sets and access tokens, and the threads that refresh
@@ -18,6 +19,11 @@ package struct SASLServices: Sendable {
             let url = source.settings.endpoint.description
             do throws(OAuthError) {
                 try source.start { ids in
+                    guard source.keys.current.count > 0 else {
+                        return logger.error(
+                            "The OAuth key set has no usable key; every token is refused.",
+                            metadata: ["url": "\(url)"])
+                    }
                     logger.info(
                         "Loaded the OAuth key set.",
                         metadata: ["url": "\(url)", "keys": "\(ids.joined(separator: ","))"])

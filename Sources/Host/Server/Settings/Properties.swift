@@ -29,6 +29,8 @@ package struct Properties: Sendable {
     package private(set) var ignored: [Ignored] = []
     /// What was done to prepare the start, for the log.
     package internal(set) var notes: [String] = []
+    /// The paths of PEM values that were read from files, by their text. Listeners watch those files.
+    var pemFiles: [String: String] = [:]
     private var isResolved = false
 
     package init() {}

@@ -10,6 +10,7 @@ package struct TLSListenerSettings: Sendable {
     package let name: String
     package let usesSASL: Bool
     package let allowsPlaintext: Bool
+    let pemFiles: [String: String]
     /// As in the configuration file.
     package private(set) var settings: TLSSettings = TLSSettings()
 
@@ -20,11 +21,17 @@ package struct TLSListenerSettings: Sendable {
     /// The listener's own value of a property wins over the common one (KIP-103).
     /// - Parameter property: returns what the operator has set under exactly that name.
     func read(_ property: (String) -> String?) throws(TLSError) -> TLSSettings {
-        try TLSSettings { name in
+        var settings = try TLSSettings { name in
             // As in Kafka (KIP-684), the common value would lock out SASL clients that have no certificate.
             if name == "ssl.client.auth", usesSASL { return property(prefix + name) }
             return property(prefix + name) ?? property(name)
         }
+        if case .text(let key) = settings.keyStore, case .text(let chain) = settings.certificateChain,
+            let keyFile = pemFiles[key], let chainFile = pemFiles[chain]
+        {
+            (settings.keyStore, settings.certificateChain) = (.file(keyFile), .file(chainFile))
+        }
+        return settings
     }
 
     /// The name under which the operator has set the property that `error` is about.
@@ -44,7 +51,7 @@ package struct TLSListenerSettings: Sendable {
                 ConfigDefinition.trimmed)
             var listener = TLSListenerSettings(
                 name: name, usesSASL: protocols[name].usesSASL,
-                allowsPlaintext: allowsPlaintext?.lowercased() == "true")
+                allowsPlaintext: allowsPlaintext?.lowercased() == "true", pemFiles: properties.pemFiles)
             do throws(TLSError) {
                 listener.settings = try listener.read { properties[$0] }
             } catch {

@@ -21,8 +21,8 @@ package struct JSONWebKeySet: Sendable {
 
     package init() { keys = [] }
 
-    /// Skips keys that cannot verify signatures, as section 5 requires, but fails if none is left.
-    package init(parsing bytes: [UInt8]) throws(SecurityConfigurationError) {
+    /// Skips keys that cannot verify signatures, as section 5 requires, and fails if none is left.
+    package init(parsing bytes: [UInt8], allowsEmpty: Bool = false) throws(SecurityConfigurationError) {
         guard let entries = JSONValue(parsing: bytes)?["keys"]?.array else {
             throw SecurityConfigurationError("The key set is not a JSON object with a \"keys\" array.")
         }
@@ -30,7 +30,7 @@ package struct JSONWebKeySet: Sendable {
             guard Self.isForSignatures(entry), let key = Self.publicKey(entry) else { return nil }
             return Key(id: entry["kid"]?.string, algorithm: entry["alg"]?.string, publicKey: key)
         }
-        guard !keys.isEmpty else {
+        guard allowsEmpty || !keys.isEmpty else {
             throw SecurityConfigurationError(
                 "The key set has no usable signing key. Supported are RSA with 2048 to 8192 bits, "
                     + "P-256, P-384, P-521, Ed25519 and Ed448.")
