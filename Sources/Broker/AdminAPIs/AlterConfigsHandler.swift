@@ -36,14 +36,15 @@ package final class AlterConfigsHandler: APIHandler {
     }
 
     package func handle(_ request: AlterConfigsRequest, _ reply: Reply<AlterConfigsResponse>) {
-        let changes = ConfigChanges(loop: loop, controller: controller)
+        let changes = ConfigChanges(loop: loop, controller: controller, context: reply.context)
         var replacements: [ConfigReplacement] = []
         for resource in request.resources {
             let key = ConfigChanges.Key(type: resource.resourceType, name: resource.resourceName)
             if key.isLogger {
                 changes.reject(key, .invalidRequest, "Unknown resource type \(key.type)")
             } else if let target = changes.accept(
-                key, values: resource.configs.map(\.value), setting: resource.configs.map(\.name))
+                key, values: resource.configs.map(\.value),
+                setting: resource.configs.map { ($0.name, $0.value) })
             {
                 replacements.append(
                     ConfigReplacement(resource: target, values: resource.configs.map { ($0.name, $0.value) }))

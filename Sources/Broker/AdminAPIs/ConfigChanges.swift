@@ -1,3 +1,4 @@
+import HashTreeCollections
 import Loops
 import Messages
 import Metadata
@@ -22,13 +23,15 @@ final class ConfigChanges {
 
     private unowned let loop: ControlEnvironment
     private unowned let controller: ControllerClient
+    private let permissions: Permissions
     /// Each with the names of the configurations that get a value.
     private var accepted: [(resource: ConfigResource, names: [String])] = []
     /// The results that are known without the controller.
     private var completed: [Result] = []
     private var rejectedKeys: Set<Key> = []
 
-    init(loop: ControlEnvironment, controller: ControllerClient) {
+    init(loop: ControlEnvironment, controller: ControllerClient, context: RequestContext) {
+        permissions = loop.permissions(for: context)
         self.loop = loop
         self.controller = controller
     }
@@ -40,7 +43,9 @@ final class ConfigChanges {
 
     /// A value that is too long is not even sent to the controller.
     /// - Returns: nil if the resource was rejected.
-    func accept(_ key: Key, values: [String?], setting names: [String]) -> ConfigResource? {
+    func accept(_ key: Key, values: [String?], setting assignments: [(name: String, value: String?)])
+        -> ConfigResource?
+    {
         do throws(MetadataError) { for value in values { try ConfigDefinition.checkSize(of: value) } } catch {
             reject(key, error.code, error.message)
             return nil
@@ -50,7 +55,8 @@ final class ConfigChanges {
             return nil
         }
         if kind == .broker, !key.name.text.isEmpty, !checkIsThisBroker(key) { return nil }
-        accepted.append((ConfigResource(kind, key.name.text), names))
+        if kind == .group, !checkDeadLetterAccess(key, assignments) { return nil }
+        accepted.append((ConfigResource(kind, key.name.text), assignments.map(\.name)))
         return accepted.last?.resource
     }
 
@@ -91,6 +97,20 @@ final class ConfigChanges {
         loop.log(
             .warning, "Stored configuration changes that have no effect on the running broker.",
             [("configs", inert.sorted().joined(separator: ","))])
+    }
+
+    /// The broker writes dead letters with its own authority, so choosing their topic needs WRITE on it.
+    private func checkDeadLetterAccess(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool {
+        let stored = loop.image.configs[ConfigResource(.group, key.name.text)]?[ShareConfig.deadLetterTopic]
+        for (name, value) in assignments where name == ShareConfig.deadLetterTopic && value != stored {
+            let topic = ConfigDefinition.trimmed(value ?? "")
+            guard !topic.isEmpty, let error = permissions.denial(of: Access(.write, topic: topic)) else {
+                continue
+            }
+            reject(key, error, "Setting \(name) needs an ACL that allows WRITE on that topic.")
+            return false
+        }
+        return true
     }
 
     private func checkIsThisBroker(_ key: Key) -> Bool {

@@ -40,7 +40,7 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
     package func handle(
         _ request: IncrementalAlterConfigsRequest, _ reply: Reply<IncrementalAlterConfigsResponse>
     ) {
-        let changes = ConfigChanges(loop: loop, controller: controller)
+        let changes = ConfigChanges(loop: loop, controller: controller, context: reply.context)
         var alterations: [ConfigAlteration] = []
         var loggers: Set<ConfigChanges.Key> = []
         for resource in request.resources {
@@ -64,7 +64,7 @@ package final class IncrementalAlterConfigsHandler: APIHandler {
             let operations = resource.configs.map {
                 ($0.name, ConfigAlteration.Operation(rawValue: $0.configOperation)!, $0.value)
             }
-            let set = operations.filter { $0.1 != .delete }.map(\.0)
+            let set = operations.filter { $0.1 != .delete }.map { (name: $0.0, value: $0.2) }
             guard let target = changes.accept(key, values: resource.configs.map(\.value), setting: set) else {
                 continue
             }

@@ -179,12 +179,22 @@ final class PendingShareCall {
         for delivery in cancelled { delivery.partition.cancel(delivery.acquisition.lock) }
     }
 
+    /// The records go to other members. This one gets the error with its next request.
+    private func cancelRevokedDeliveries() {
+        let permissions = loop.permissions(for: call.context)
+        let mayUseGroup = permissions.allows(Access(.read, group: call.group))
+        cancelDeliveries {
+            !mayUseGroup || !permissions.allows(Access(.read, .topicID($0.partition.scope.key.topic)))
+        }
+    }
+
     private func completeIfDone() {
         guard !isStarting, !isFetching, unconfirmed.isEmpty, deliveries.allSatisfy(\.isCommitted),
             let completion = completion.take()
         else { return }
         loop.timers.cancel(fetchTimer.take())
         loop.timers.cancel(commitTimer.take())
+        if loop.acls.generation != call.aclGeneration { cancelRevokedDeliveries() }
         // A lock that has expired during a slow commit may already belong to another member.
         for delivery in deliveries.take() where delivery.partition.isHeld(delivery.acquisition.lock) {
             let key = delivery.partition.scope.key

@@ -16,6 +16,9 @@ struct ShareCall: Sendable {
     let group: String
     let member: MemberHash
     let session: SessionToken
+    let context: RequestContext
+    /// Of the ACLs that authorized it.
+    let aclGeneration: UInt64
     var acknowledgements: [(partition: TopicIDPartition, batches: [Acknowledgement])] = []
     var fetch: Fetch?
     var opensSession: Bool = false

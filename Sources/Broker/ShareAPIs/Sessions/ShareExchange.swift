@@ -105,7 +105,9 @@ final class ShareExchange: DelayedRequest {
                 forward(part, to: broker, epoch: closes ? -1 : opens ? 0 : 1)
                 continue
             }
-            var call = ShareCall(group: session.key.group.text, member: session.member, session: token)
+            var call = ShareCall(
+                group: session.key.group.text, member: session.member, session: token, context: context,
+                aclGeneration: loop.acls.generation)
             (call.acknowledgements, call.fetch) = (part.parsed, part.fetch)
             (call.opensSession, call.closesSession) = (opens, closes)
             partitions.execute(call) { [self] in merge($0) }
