@@ -22,7 +22,7 @@ package final class CreateTopicsHandler: APIHandler {
         CreateTopicsRequest
     > {
         Route(request, items: \.topics, appending: \.topics, .toBroker) {
-            router.denial(of: Access(.create, topic: $0.name), unless: Access(.create, .cluster)) ?? .here
+            router.denial(of: Access(.create, topic: $0.name)) ?? .here
         }
     }
 

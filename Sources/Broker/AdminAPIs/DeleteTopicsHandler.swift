@@ -33,7 +33,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         var references: [TopicReference] = []
         let isForced = reply.context.clientID == InternalTopic.forceDeleteClientID
         let permissions = loop.permissions(for: reply.context)
-        let mayDeleteAll = permissions.allows(Access(.delete, .cluster))
+        let mayDeleteAll = Access(.delete, .anyTopic).alternative.map(permissions.allows) == true
         var quota = MutationQuota(loop.broker, reply.context, image: loop.image, strictFrom: 5)
         for (name, id) in Self.topics(in: request, version: reply.version) {
             if !mayDeleteAll, (name == nil) != (id == .zero), let denied = denial(name, id, permissions) {

@@ -125,9 +125,7 @@ package final class MetadataHandler: AnyBrokerHandler {
             guard topic.topicId == .zero, let name = topic.name, loop.topology.image.topicIDs[name] == nil,
                 permissions.allows(Access(.describe, topic: name))
             else { continue }
-            if let error = permissions.denial(
-                of: Access(.create, topic: name), unless: Access(.create, .cluster))
-            {
+            if let error = permissions.denial(of: Access(.create, topic: name)) {
                 denied[name] = error
             } else if TopicName.problem(name) == nil, name != TopicName.clusterMetadata {
                 allowed.append(name)

@@ -36,6 +36,17 @@ package struct Access: Hashable, Sendable {
         /// By principal, such as `User:alice` (KIP-373).
         case user(ExactText)
 
+        package init(_ type: ACLResourceType, named name: ExactText) {
+            switch type {
+            case .cluster: self = .cluster
+            case .topic: self = .topic(name)
+            case .group: self = .group(name)
+            case .transactionalID: self = .transactionalID(name)
+            case .delegationToken: self = .delegationToken(name)
+            case .user: self = .user(name)
+            }
+        }
+
         package var type: ACLResourceType {
             switch self {
             case .cluster: .cluster
@@ -80,6 +91,15 @@ package struct Access: Hashable, Sendable {
 
     /// What brokers need for the requests that they send each other.
     package static let clusterAction: Access = Access(.clusterAction, .cluster)
+
+    /// An access that also permits this one, even if an ACL denies this one.
+    package var alternative: Access? {
+        switch (operation, resource.type) {
+        case (.create, .topic), (.delete, .topic): Access(operation, .cluster)
+        case (.idempotentWrite, .cluster): Access(.write, .anyTopic)
+        default: nil
+        }
+    }
 
     package var errorIfDenied: ErrorCode {
         switch resource {

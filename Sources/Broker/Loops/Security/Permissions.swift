@@ -37,15 +37,11 @@ package struct Permissions {
     /// - Returns: nil if the access is allowed.
     package func denial(of access: Access) -> ErrorCode? {
         guard let authorizer else { return nil }
+        if access.alternative.map(allows) == true { return nil }
         guard let access = resolved(access) else { return .unknownTopicId }
         if authorizer.allows(access, for: origin, acls: source.acls) { return nil }
         source.record(Denial(of: access, to: origin, apiKey: apiKey), in: authorizer.denials)
         return access.errorIfDenied
-    }
-
-    /// Like `denial(of:)`, for a request that `alternative` also permits.
-    package func denial(of access: Access, unless alternative: Access) -> ErrorCode? {
-        allows(alternative) ? nil : denial(of: access)
     }
 
     /// The error for the first access that is denied.

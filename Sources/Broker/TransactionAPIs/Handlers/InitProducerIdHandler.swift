@@ -29,7 +29,7 @@ package final class InitProducerIdHandler: APIHandler {
             return Route(to: router.coordinator(.transaction, of: id), .toCoordinator)
         }
         // KIP-679.
-        let denied = router.denial(of: Access(.idempotentWrite, .cluster), unless: Access(.write, .anyTopic))
+        let denied = router.denial(of: Access(.idempotentWrite, .cluster))
         return Route(to: denied ?? .here)
     }
 

@@ -1,4 +1,5 @@
 import ClientRuntime
+import Loops
 import Metadata
 import Vocabulary
 
@@ -6,7 +7,7 @@ import Vocabulary
 struct ACLPolicy {
     /// The raw values appear in JSON output.
     enum Reason: String {
-        case noAuthorizer, superUser, acl, noMatchingACL, noACLs
+        case noAuthorizer, superUser, acl, noMatchingACL, noACLs, anyTopic
     }
 
     struct Verdict {
@@ -23,6 +24,7 @@ struct ACLPolicy {
             case .noAuthorizer: "the cluster has no authorizer, so every principal may do everything"
             case .superUser: "the principal is in super.users"
             case .acl: "the ACL '\(acl.map(ACLText.sentence) ?? "")'"
+            case .anyTopic: "the principal may write to a topic, which implies this"
             case .noMatchingACL: "the resource has ACLs, but none allows this"
             case .noACLs: "the resource has no ACLs, and \(ACLPolicy.defaultProperty) is \(isAllowed)"
             }
@@ -38,7 +40,12 @@ struct ACLPolicy {
     private var allowsIfNoACL: Bool = false
 
     init(fetchedBy session: ACLSession, for resources: [ACLResource]) throws {
-        let filters = [ACLFilter()].expanded(by: resources + [.cluster]) { $0.select($1, pattern: .match) }
+        // A decision about the cluster can depend on the ACLs of any topic.
+        let needsAll = resources.contains { $0.type == .cluster }
+        let filters =
+            needsAll
+            ? [ACLFilter()]
+            : [ACLFilter()].expanded(by: resources + [.cluster]) { $0.select($1, pattern: .match) }
         guard let bindings = try session.describeIfEnabled(filters) else { return }
         var index = ACLIndex()
         for binding in bindings { index.insert(binding) }
@@ -73,20 +80,35 @@ struct ACLPolicy {
     private func decide(_ access: ACLAccess, _ principal: ExactText, _ host: String, _ acls: ACLIndex)
         -> Verdict
     {
-        // Create on the cluster allows creating any topic, and a broker checks it first.
-        if access.resource.type == .topic, access.operation == .create {
-            let onCluster = decide(ACLAccess(resource: .cluster, operation: .create), principal, host, acls)
-            if onCluster.isAllowed { return onCluster }
+        guard let operation = Access.Operation(rawValue: access.operation.rawValue) else {
+            return Verdict(isAllowed: false, reason: .noMatchingACL)
         }
+        let wanted = Access(
+            operation, Access.Resource(access.resource.type, named: access.resource.name.exact))
+        let verdict = decide(only: wanted, principal, host, acls)
+        if !verdict.isAllowed,
+            let other = wanted.alternative.map({ decide(only: $0, principal, host, acls) }), other.isAllowed
+        {
+            return other
+        }
+        return verdict
+    }
+
+    private func decide(only access: Access, _ principal: ExactText, _ host: String, _ acls: ACLIndex)
+        -> Verdict
+    {
+        let origin = RequestOrigin(
+            kind: .client, principal: Principal(principal.text), listener: "", address: host, connection: nil)
+        let isAllowed = StandardAuthorizer(superUsers: [], allowsIfNoACL: allowsIfNoACL).allows(
+            access, for: origin, acls: acls)
+        if access.resource == .anyTopic { return Verdict(isAllowed: isAllowed, reason: .anyTopic) }
         let decision = acls.decide(
-            access.operation, on: access.resource.type, named: access.resource.name.exact,
-            principal: principal,
+            access.operation.acl, on: access.resource.type, named: access.resource.name, principal: principal,
             host: host)
         return switch decision {
-        case .allowed(let acl): Verdict(isAllowed: true, reason: .acl, acl: acl)
-        case .denied(let acl): Verdict(isAllowed: false, reason: .acl, acl: acl)
-        case .noMatchingACL: Verdict(isAllowed: false, reason: .noMatchingACL)
-        case .noACLs: Verdict(isAllowed: allowsIfNoACL, reason: .noACLs)
+        case .allowed(let acl), .denied(let acl): Verdict(isAllowed: isAllowed, reason: .acl, acl: acl)
+        case .noMatchingACL: Verdict(isAllowed: isAllowed, reason: .noMatchingACL)
+        case .noACLs: Verdict(isAllowed: isAllowed, reason: .noACLs)
         }
     }
 
