@@ -32,6 +32,10 @@ struct ConsumerSubscription {
         } })
     }
 
+    static func hasUserData(assignment: [UInt8]) -> Bool {
+        (decode(assignment) as ConsumerProtocolAssignment?)?.userData?.isEmpty == false
+    }
+
     /// - Parameter metadata: the member's own, whose version it understands.
     static func assignment(_ partitions: PartitionSet, in image: ClusterImage, like metadata: [UInt8]) -> [UInt8] {
         var at = 0

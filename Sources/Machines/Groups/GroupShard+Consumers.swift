@@ -112,6 +112,12 @@ extension GroupShard {
     @_optimize(none)
     private func upgrade(_ classic: ClassicGroup) throws(GroupRefusal) -> ConsumerGroup {
         let policy = desk.settings.consumer.migration
+        if classic.usesConsumerProtocol, needsClientAssignor(classic) {
+            throw GroupRefusal(
+                .groupIdNotFound,
+                "Group \(classic.id) uses a custom assignor, as Kafka Streams does, and cannot change its protocol while it has "
+                    + "members. Use another group.id.")
+        }
         guard policy == .upgrade || policy == .bidirectional, let group = ConsumerGroup(upgrading: classic, image) else {
             throw GroupRefusal(.groupIdNotFound, "Group \(classic.id) is not a consumer group.")
         }
@@ -121,6 +127,16 @@ extension GroupShard {
         group.saveAll()
         desk.note(classic.id, group.epoch, "upgraded from the classic protocol to the consumer protocol")
         return group
+    }
+
+    /// The broker's assignors produce no user data. librdkafka's standard assignors do, but work without it.
+    /// Kafka Streams is also recognized by name, since its members have no assignments during a rebalance.
+    @_optimize(none)
+    private func needsClientAssignor(_ classic: ClassicGroup) -> Bool {
+        if ["range", "roundrobin", "sticky", "cooperative-sticky"].contains(classic.protocolName) { return false }
+        return classic.membersInOrder().contains { member in
+            member.protocols.contains { $0.name == "stream" } || ConsumerSubscription.hasUserData(assignment: member.assignment)
+        }
     }
 
     /// The last member of the newer protocol has left, and the others can do without the broker's assignor.
