@@ -76,12 +76,14 @@ package final class RequestDispatcher {
         guard let endpoint = endpoint(of: apiKey),
             !connection.isOnControllerListener || ControllerListener.serves(apiKey)
         else {
+            noteClientID(in: frame, at: at, of: connection)
             return connections.reject(
                 connection, "Closed a connection that requested an unsupported API.",
                 [("api.key", "\(apiKey)")])
         }
         let isSupported = endpoint.api.versions.contains(version)
         guard isSupported || apiKey == ApiKey.apiVersions.rawValue else {
+            noteClientID(in: frame, at: at, of: connection)
             return connections.reject(
                 connection, "Closed a connection that requested an unsupported API version.",
                 [("api.key", "\(apiKey)"), ("api.version", "\(version)")])
@@ -111,6 +113,16 @@ package final class RequestDispatcher {
         do throws(WireError) { try endpoint.receive(body, context, connection, sequence) } catch {
             throw error.offset(by: at)
         }
+    }
+
+    /// For the log. The client id has the same place in the header of every version.
+    @inline(never)
+    private func noteClientID(
+        in frame: UnsafeMutableRawBufferPointer, at start: Int, of connection: BrokerConnection
+    ) {
+        var at = start
+        guard let range = try? readStringRange(frame.bytes, &at, flexible: false, "clientId") else { return }
+        _ = connection.client.clientID(from: UnsafeRawBufferPointer(rebasing: frame[range]))
     }
 
     /// An unknown ApiVersions version gets a version 0 response with the supported range (KIP-511).

@@ -11,6 +11,7 @@ package final class ClientConnections {
     package let quotas: QuotaEnforcer
     private let loop: LoopEnvironment
     private var connections: [UInt64: BrokerConnection] = [:]
+    private var rejections: RejectionLimiter = RejectionLimiter()
     private var unread: UnreadAnswers = UnreadAnswers()
 
     package init(loop: LoopEnvironment) {
@@ -82,8 +83,15 @@ package final class ClientConnections {
         _ connection: BrokerConnection, _ message: String, _ fields: [(key: String, value: String)] = []
     ) {
         loop.counters.connectionsRefused += 1
-        loop.turn.log(
-            .warning, message, fields + [("peer", connection.peer), ("listener", connection.listener)])
+        var fields = fields + [("peer", connection.peer), ("listener", connection.listener)]
+        let client = connection.client
+        if !client.lastClientID.isEmpty {
+            fields.append(("client.id", String(client.lastClientID.unicodeScalars.prefix(255))))
+        }
+        if client.origin.isAuthenticated { fields.append(("principal", client.origin.principal.name.text)) }
+        if let count = rejections.admit([message] + fields.map(\.value), at: loop.now) {
+            loop.turn.log(.warning, message, fields + [("connections", "\(count)")])
+        }
         loop.turn.close(connection)
     }
 

@@ -37,7 +37,7 @@ package final class ClientState {
     var produceTopologyVersion: UInt64 = 0
     var affinity: LoopAffinity = LoopAffinity()
     var spent: TurnShares.Spent = TurnShares.Spent()
-    private var lastClientID: String = ""
+    private(set) var lastClientID: String = ""
 
     init(origin: RequestOrigin, isOutbound: Bool) {
         self.origin = origin
