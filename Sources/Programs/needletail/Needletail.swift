@@ -1,4 +1,5 @@
 import ArgumentParser
+import CLinux
 import CVersion
 import ClientRuntime
 import Glibc
@@ -16,12 +17,18 @@ struct Needletail: ParsableCommand {
             """,
         groupedSubcommands: Commands.groups)
 
+    private static var arguments: [String] {
+        var all: [String] = []
+        while let next = nt_argument(Int32(all.count)) { all.append(String(cString: next)) }
+        return all
+    }
+
     static func main() {
-        if VersionFlag.isGiven(in: CommandLine.arguments.dropFirst(), root: self) {
+        if VersionFlag.isGiven(in: arguments.dropFirst(), root: self) {
             return print("\(String(cString: nt_release_number())) (commit \(String(cString: nt_build_commit())))")
         }
         do {
-            var command = try parseAsRoot()
+            var command = try parseAsRoot(Array(arguments.dropFirst()))
             try command.run()
         } catch {
             let code = exitCode(for: error)
@@ -37,7 +44,7 @@ struct Needletail: ParsableCommand {
         guard isUsageError else { return complain(text) }
         let lines = text.exact.split(separator: "\n", omittingEmptySubsequences: false)
         // The message comes first, then the usage. Its line breaks are the parser's unless an argument has one.
-        let mayQuoteNewline = CommandLine.arguments.contains { $0.utf8.contains(UInt8(ascii: "\n")) }
+        let mayQuoteNewline = arguments.contains { $0.utf8.contains(UInt8(ascii: "\n")) }
         let joined = 1 + (mayQuoteNewline ? message(for: error).utf8.count { $0 == UInt8(ascii: "\n") } : 0)
         complain(lines.prefix(joined).joined(separator: "\n"))
         for (flag, ours) in kafkaFlags where message(for: error).hasPrefix("Unknown option '\(flag)'") {

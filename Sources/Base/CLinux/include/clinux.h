@@ -164,3 +164,5 @@ int64_t nt_monotonic_nanoseconds(void);
 int64_t nt_wall_milliseconds(void);
 /// CPU time of the process, in nanoseconds.
 int64_t nt_process_cpu_nanoseconds(void);
+/// An argument of the process, or NULL after the last. Swift's CommandLine is empty where /proc is not mounted.
+const char *nt_argument(int index);
