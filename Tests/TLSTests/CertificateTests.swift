@@ -84,7 +84,7 @@ struct CertificateTests {
         #expect(problem(encrypted).contains("is encrypted"))
         #expect(problem(encrypted, password: "wrong").contains("does not decrypt"))
         #expect(problem([]).contains("neither PEM nor PKCS#12"))
-        #expect(problem([0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2]).contains("keytool -importkeystore"))
+        #expect(problem([0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2]).contains("damaged JKS"))
         #expect(problem([0xCE, 0xCE, 0xCE, 0xCE, 0, 0, 0, 2]).contains("-srcstoretype JCEKS"))
     }
 

@@ -14,7 +14,7 @@ struct KeyStore {
     private static let fileBytesMax: Int = 16 << 20
 
     /// - Parameters:
-    ///   - keyPassword: for a PEM key; defaults to `password`.
+    ///   - keyPassword: for a PEM or JKS key; defaults to `password`.
     ///   - property: named in errors.
     init(
         _ source: TLSSettings.Source, password: String?, keyPassword: String? = nil, readsKey: Bool,
@@ -31,16 +31,14 @@ struct KeyStore {
             bytes = try Self.read(path, property: property)
         }
         ERR_clear_error()
-        if bytes.starts(with: [0xFE, 0xED, 0xFE, 0xED]) || bytes.starts(with: [0xCE, 0xCE, 0xCE, 0xCE]) {
-            throw javaStoreError(type: bytes[0] == 0xFE ? "JKS" : "JCEKS")
+        if bytes.starts(with: JavaKeyStore.magic) {
+            try readJKS(bytes, password: password, keyPassword: keyPassword, readsKey: readsKey)
+        } else if bytes.starts(with: [0xCE, 0xCE, 0xCE, 0xCE]) {
+            throw javaStoreError(type: "JCEKS")
         } else if let archive = MemoryBIO.input(bytes, { d2i_PKCS12_bio($0, nil) }) {
             defer { PKCS12_free(archive) }
             try readPKCS12(archive, password: password ?? keyPassword)
-            if readsKey, Self.keyCount(in: archive) > 1 {
-                throw error(
-                    "\(name) holds several private keys; list them with keytool -list, and remove all but one with keytool -delete -alias"
-                )
-            }
+            if readsKey, Self.keyCount(in: archive) > 1 { throw severalKeys }
         } else {
             ERR_clear_error()
             try readPEM(bytes, password: keyPassword ?? password, readsKey: readsKey)
@@ -77,6 +75,36 @@ struct KeyStore {
     private func error(_ message: String) -> TLSError {
         ERR_clear_error()
         return TLSError(message, property: property)
+    }
+
+    private var severalKeys: TLSError {
+        error(
+            "\(name) holds several private keys; list them with keytool -list, and remove all but one with keytool -delete -alias"
+        )
+    }
+
+    private mutating func readJKS(_ bytes: [UInt8], password: String?, keyPassword: String?, readsKey: Bool)
+        throws(TLSError)
+    {
+        var keyCount = 0
+        do throws(JavaKeyStore.Problem) {
+            let store = try JavaKeyStore(bytes, password: password)
+            keyCount = store.keys.count
+            // Java trusts a key's own certificate, but not the rest of its chain.
+            certificates = store.keys.flatMap { $0.chain.prefix(readsKey ? .max : 1) } + store.trusted
+            if readsKey, keyCount == 1 {
+                key = try JavaKeyStore.decrypt(store.keys[0], password: keyPassword ?? password ?? "")
+            }
+        } catch {
+            switch error {
+            case .damaged: throw self.error("\(name) is a damaged JKS file; replace it")
+            case .storePassword:
+                throw self.error("the password does not open \(name); correct the store's password")
+            case .keyPassword:
+                throw self.error("the password does not decrypt the key in \(name); correct ssl.key.password")
+            }
+        }
+        if readsKey, keyCount > 1 { throw severalKeys }
     }
 
     private func javaStoreError(type: String) -> TLSError {
@@ -154,7 +182,9 @@ struct KeyStore {
         guard let blocks = PEMBlock.all(in: bytes) else {
             throw error("\(name) ends inside a PEM block; supply the complete text, with its END line")
         }
-        if blocks.isEmpty { throw error("\(name) is neither PEM nor PKCS#12; supply one of these formats") }
+        if blocks.isEmpty {
+            throw error("\(name) is neither PEM nor PKCS#12 nor JKS; supply one of these formats")
+        }
         for block in blocks where block.isCertificate {
             guard let pointer = Self.decode(block, password: nil, PEM_read_bio_X509_AUX) else {
                 throw .openSSL("\(name) has a damaged certificate; replace it", property: property)

@@ -1,6 +1,6 @@
 /// What one side of a TLS connection presents, trusts and allows.
 package struct TLSSettings: Equatable, Sendable {
-    /// Key material. Its format, PEM or PKCS#12, is detected from the content.
+    /// Key material. Its format, PEM, PKCS#12 or JKS, is detected from the content.
     package enum Source: Equatable, Sendable {
         case file(String)
         /// PEM, in which spaces may replace the line breaks.
@@ -105,7 +105,7 @@ package struct TLSSettings: Equatable, Sendable {
             guard let value = values[name],
                 !accepted.contains(where: { $0.lowercased() == value.lowercased() })
             else { continue }
-            let remedy = name.hasSuffix(".type") ? "use PKCS12 or PEM" : "remove the property"
+            let remedy = name.hasSuffix(".type") ? "use JKS, PKCS12 or PEM" : "remove the property"
             throw TLSError("'\(value)' needs Java, and TLS is provided by OpenSSL; \(remedy)", property: name)
         }
     }
