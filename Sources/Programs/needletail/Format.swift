@@ -96,9 +96,9 @@ struct Format: ParsableCommand {
                 "--cluster-id is required. Use the same id for every broker of the cluster.")
         }
         let isGood =
-            clusterID?.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) } ?? true
+            clusterID?.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.=".contains($0)) } ?? true
         if !isGood || clusterID == "" {
-            throw ValidationError("--cluster-id must consist of letters, digits, '-', '_' and '.'.")
+            throw ValidationError("--cluster-id must consist of letters, digits, '-', '_', '.' and '='.")
         }
     }
 

@@ -85,10 +85,11 @@ package struct ContainerEnvironment {
         for other in ids where other.value != first.value {
             properties.refuse(other.name, "\(first.name) names another cluster; set only one of them")
         }
-        if !first.value.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }) {
+        if !first.value.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.=".contains($0)) }) {
             properties.refuse(
                 first.name,
-                "use only letters, digits, '-', '_' and '.'; 'needletail format --random-uuid' prints an id")
+                "use only letters, digits, '-', '_', '.' and '='; 'needletail format --random-uuid' prints an id"
+            )
         }
         properties.set("cluster.id", first.value, place: first.name)
     }

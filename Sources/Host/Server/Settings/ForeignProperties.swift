@@ -69,6 +69,7 @@ enum ForeignProperties {
             return "Needletail does not use an external ZooKeeper; remove it"
         }
         if clientProperties.contains(name) { return "it is a client property; remove it" }
+        if name == "ssl.enabled.mechanisms" { return "Kafka does not read it either; remove it" }
         if name == "logs.dir" { return "Kafka does not read it either; the data directories are log.dirs" }
         if ["confluent.", "kafka.rest."].contains(where: name.hasPrefix) {
             return "only Confluent Platform reads it; remove it"
@@ -116,6 +117,8 @@ enum ForeignProperties {
         case "sasl.mechanism" where !DeclaredListeners(properties).usesSASL:
             return
                 "this client property does not secure a broker, and no listener uses SASL; see docs/security.md"
+        case "ssl.enabled.mechanisms" where !DeclaredListeners(properties).usesTLS:
+            return "it does not secure a broker, and no listener uses TLS; see docs/tls.md"
         case "zookeeper.password", "zookeeper.user":
             if (properties["zookeeper.listeners"] ?? "").isEmpty { return nil }
             return "it does not secure zookeeper.listeners; set zookeeper.sasl.jaas.config instead"

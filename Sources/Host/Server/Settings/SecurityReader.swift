@@ -7,6 +7,7 @@ import Vocabulary
 struct SecurityReader {
     private static let standardAuthorizers: [String] = [
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer",
+        "kafka.security.auth.SimpleAclAuthorizer",
     ]
     private static let standardPrincipalBuilder: String =
         "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"

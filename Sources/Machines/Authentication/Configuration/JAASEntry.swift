@@ -97,7 +97,7 @@ private struct JAASScanner {
             if byte <= 0x20 {
                 position += 1
             } else if continues(with: "//") {
-                while current != nil && current != Self.newline { position += 1 }
+                while let byte = current, !"\r\n".utf8.contains(byte) { position += 1 }
             } else if continues(with: "/*") {
                 position += 2
                 while current != nil && !continues(with: "*/") { position += 1 }
