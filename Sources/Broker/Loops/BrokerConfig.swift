@@ -1,3 +1,4 @@
+package import Metadata
 package import Vocabulary
 
 /// The static configuration as the loops use it: resolved, typed, checked.
@@ -37,6 +38,8 @@ package struct BrokerConfig: Sendable {
     /// `max.incremental.fetch.session.cache.slots`.
     package var fetchSessionSlots = 1000
     package var autoCreateTopics = true
+    /// `KAFKA_CREATE_TOPICS`.
+    package var initialTopics: [NewTopic] = []
     /// `max.request.partition.size.limit`.
     package var requestPartitionsMax = 2000
     package var requestForwarding = RequestForwarding.auto

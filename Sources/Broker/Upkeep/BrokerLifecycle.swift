@@ -10,6 +10,7 @@ import Vocabulary
 struct BrokerLifecycle {
     let loop: ControlEnvironment
     let controller: ControllerClient
+    var initialTopics: InitialTopics?
 
     // MARK: - Start
 
@@ -111,7 +112,8 @@ struct BrokerLifecycle {
     func serve() {
         guard loop.phase == .fenced else { return }
         loop.phase = .serving
-        loop.turn.emit(.up)
+        guard let initialTopics else { return loop.turn.emit(.up) }
+        initialTopics.create { [loop] in loop.turn.emit(.up) }
     }
 
     // MARK: - Shutdown

@@ -41,7 +41,9 @@ package final class ControlLoop {
         case .diskFailed(let disk, let error): services.disks.failed(disk, error)
         case .nextProducerID(let callback): services.producerIDs.next(callback)
         case .producerIDsWanted(let id): services.producerIDs.allocateBlock(for: id)
-        case .createTopics(let names, let callback): services.controller.autoCreateTopics(names, callback)
+        case .createTopics(let names, let callback):
+            services.controller.autoCreateTopics(
+                names.filter { !services.initialTopics.isPending($0) }, callback)
         case .isrProposed(let proposal): services.isr.add(proposal)
         case .segmentUnreadable(let disk, let file): services.scrubber.segmentUnreadable(file, on: disk)
         case .suspected(let partition, let offset): services.scrubber.suspect(partition, from: offset)
@@ -100,6 +102,7 @@ package final class ControlLoop {
     private func tick() {
         services.disks.tick()
         if loop.phase == .serving {
+            services.initialTopics.create()
             services.scrubber.tick()
             services.cleaner.startIfDue()
         }

@@ -7,6 +7,7 @@ package final class ControlServices {
     package let loop: ControlEnvironment
     let topics: HostedTopics
     package let controller: ControllerClient
+    let initialTopics: InitialTopics
     let lifecycle: BrokerLifecycle
     let health: HealthMonitor
     let producerIDs: ProducerIDAllocator
@@ -37,7 +38,8 @@ package final class ControlServices {
         self.loop = loop
         topics = HostedTopics(loop: loop)
         controller = ControllerClient(loop: loop, topics: topics)
-        lifecycle = BrokerLifecycle(loop: loop, controller: controller)
+        initialTopics = InitialTopics(loop: loop, controller: controller)
+        lifecycle = BrokerLifecycle(loop: loop, controller: controller, initialTopics: initialTopics)
         health = HealthMonitor(loop: loop)
         producerIDs = ProducerIDAllocator(loop: loop, controller: controller)
         leaderChanges = LeaderChanges(loop: loop)

@@ -40,6 +40,8 @@ package struct ContainerEnvironment {
         ignoreOtherPurposes()
         readClusterID()
         readFormatting()
+        let topics = TopicVariables.read(&variables, &properties)
+        properties.initialTopics = topics
         let dataDirectory = variables.take("KAFKA_DATA_DIR")
         var bitnami = BitnamiSecurity(&variables, &properties)
         let keyStores = KeyStoreVariables(&variables)

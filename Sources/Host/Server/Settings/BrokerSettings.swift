@@ -109,6 +109,7 @@ package struct BrokerSettings: Sendable {
         broker.fetchMaxBytes = reader.int("fetch.max.bytes")
         broker.fetchSessionSlots = reader.int("max.incremental.fetch.session.cache.slots")
         broker.autoCreateTopics = reader.isOn("auto.create.topics.enable")
+        broker.initialTopics = properties.initialTopics
         broker.requestPartitionsMax = reader.int("max.request.partition.size.limit")
         broker.requestForwarding = RequestForwarding(rawValue: reader.text("request.forwarding") ?? "") ?? .auto
         // A node that is not a voter dials this listener without opening it.

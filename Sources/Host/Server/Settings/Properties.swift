@@ -31,6 +31,7 @@ package struct Properties: Sendable {
     package internal(set) var notes: [String] = []
     /// The paths of PEM values that were read from files, by their text. Listeners watch those files.
     var pemFiles: [String: String] = [:]
+    var initialTopics: [NewTopic] = []
     private var isResolved = false
 
     package init() {}
