@@ -8,6 +8,14 @@ package struct Principal: Hashable, Sendable {
     package init(_ name: String) { self.name = name.exact }
 
     package static let anonymous: Principal = Principal("User:ANONYMOUS")
+
+    /// What to do about a broker that was refused under this principal. Anyone can be anonymous, so that principal
+    /// must not become a super user.
+    package var brokerRemedy: String {
+        self == .anonymous
+            ? "brokers must authenticate: give this listener SASL, or SSL with ssl.client.auth=required"
+            : "if it is a broker, add it to super.users"
+    }
 }
 
 /// An operation on a resource, which a request needs permission for (KIP-11).

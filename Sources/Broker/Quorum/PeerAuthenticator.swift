@@ -156,7 +156,7 @@ struct PeerAuthenticator {
             kind: .client, principal: principal, listener: connection.listener, address: connection.peer,
             connection: nil)
         guard config.isBroker(origin, in: image) else {
-            let reason = "the principal is not a broker; add it to super.users"
+            let reason = "the principal lacks CLUSTER_ACTION on the cluster; \(principal.brokerRemedy)"
             log.denied(connection, principal, reason: reason)
             return reason
         }

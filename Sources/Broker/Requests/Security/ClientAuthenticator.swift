@@ -163,14 +163,16 @@ package final class ClientAuthenticator {
         if forwards, loop.broker.config.authorizer?.isSuperUser(origin.principal) == false {
             log.denied(
                 connection, origin.principal,
-                reason: "only super.users may forward requests of other principals")
+                reason:
+                    "only a super user may forward requests of other principals; \(origin.principal.brokerRemedy)"
+            )
             return false
         }
         if loop.broker.config.isBroker(origin, in: loop.topology.image) { return true }
         log.denied(
             connection, origin.principal,
             reason:
-                "the principal lacks CLUSTER_ACTION on the cluster; if it is a broker, add it to super.users")
+                "the principal lacks CLUSTER_ACTION on the cluster; \(origin.principal.brokerRemedy)")
         return false
     }
 

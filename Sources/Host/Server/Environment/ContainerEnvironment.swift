@@ -57,6 +57,14 @@ package struct ContainerEnvironment {
         if properties.properties.allSatisfy({ $0.name == "cluster.id" }) {
             properties.setDefault("advertised.listeners", "PLAINTEXT://localhost:9092")
         }
+        if ZooKeeperModeCheck.connectProperty(in: properties) != nil {
+            // wurstmeister's image uses these to give each of several containers its own settings.
+            for name in ["BROKER_ID_COMMAND", "HOSTNAME_COMMAND", "PORT_COMMAND", "RACK_COMMAND"]
+            where all[name]?.isEmpty == false {
+                properties.refuse(
+                    name, "commands are not run; set the property's own KAFKA_ variable, and unset this one")
+            }
+        }
         chooseVolume()
         keyStores.apply(to: &properties)
         scramUsers = bitnami.apply(to: &properties)
@@ -182,11 +190,16 @@ package struct ContainerEnvironment {
     /// Data must go to the volume that a Compose file mounts for another image, or it would be lost with the container.
     private mutating func chooseVolume() {
         guard properties["log.dirs"] == nil, properties["log.dir"] == nil else { return }
-        let mounts = [
+        var mounts = [
             ("/bitnami/kafka/data", "/bitnami/kafka/data"), ("/bitnami/kafka", "/bitnami/kafka/data"),
             ("/bitnami", "/bitnami/kafka/data"),
             ("/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"), ("/tmp/kafka-logs", "/tmp/kafka-logs"),
         ]
+        if properties["zookeeper.connect"] != nil
+            || EnvironmentVariables.exists("/kafka/data/meta.properties")
+        {
+            mounts.append(("/kafka", "/kafka/data"))
+        }
         let candidates =
             mounts.filter { Self.isMountPoint($0.0) }.map(\.1)
             + ["/var/lib/kafka/data"].filter(EnvironmentVariables.exists)

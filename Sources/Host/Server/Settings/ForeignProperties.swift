@@ -84,16 +84,22 @@ enum ForeignProperties {
     }
 
     static func remove(from properties: inout Properties) {
+        let connect = ZooKeeperModeCheck.connectProperty(in: properties)
+        let sign = connect.flatMap { ZooKeeperModeCheck.signOfCluster($0, in: properties) }
+        LegacyListeners.apply(to: &properties)
         for property in properties.properties {
             guard let reason = reason(for: property.name) else { continue }
             properties.remove(property.name)
-            if property.name == "zookeeper.connect", !property.value.isEmpty,
-                properties["process.roles"] == nil
-            {
-                // Ignoring it would start each broker of a cluster as a cluster of its own.
-                for problem in ZooKeeperModeAdvice.problems(for: property, in: properties) {
+            if property == connect, let sign {
+                for problem in ZooKeeperModeAdvice(property, in: properties).problems(signOfCluster: sign) {
                     properties.refuse(problem.place, problem.message)
                 }
+            } else if property == connect {
+                properties.ignore(
+                    property.name, place: property.place,
+                    reason:
+                        "this broker runs as a cluster of its own, without ZooKeeper; several brokers need controller.quorum.voters"
+                )
             } else if let risk = risk(ofIgnoring: property, in: properties) {
                 properties.refuse(property.place, "\(property.name): \(risk)")
             } else {

@@ -41,7 +41,7 @@ struct SecurityWarnings {
                 kafka.filter { !authenticates($0) })
         } else if !settings.broker.quorum.isAlone {
             add(
-                "Brokers do not authenticate on the controller listener, so they can join only with an ACL for User:ANONYMOUS.",
+                "Brokers do not authenticate on the controller listener, so ACLs may refuse them; give it SASL, or SSL with ssl.client.auth=required.",
                 settings.controllerListeners.filter { !authenticates($0) })
         }
     }
