@@ -14,13 +14,13 @@ extension ConfigCatalogue {
             .now, reach: .perListener,
             [
                 .init(.string, "ssl.keystore.type", "JKS", "JKS, PKCS12 or PEM. The format is detected from the file."),
-                .init(.string, "ssl.keystore.location", nil, "Path of the PKCS#12 or PEM key store. Reloaded when the file changes."),
+                .init(.string, "ssl.keystore.location", nil, "Path of the key store. Reloaded when the file changes."),
                 .init(.password, "ssl.keystore.password", nil, "Key store password."),
                 .init(.password, "ssl.keystore.key", nil, "Private key in PEM format."),
                 .init(.password, "ssl.keystore.certificate.chain", nil, "Certificate chain in PEM format."),
                 .init(.password, "ssl.key.password", nil, "Password of an encrypted PEM key."),
                 .init(.string, "ssl.truststore.type", "JKS", "JKS, PKCS12 or PEM. The format is detected from the file."),
-                .init(.string, "ssl.truststore.location", nil, "Path of the PKCS#12 or PEM trust store. Reloaded when the file changes. Unset: the system's CAs."),
+                .init(.string, "ssl.truststore.location", nil, "Path of the trust store. Reloaded when the file changes. Unset: the system's CAs."),
                 .init(.password, "ssl.truststore.password", nil, "Trust store password."),
                 .init(.password, "ssl.truststore.certificates", nil, "Trusted certificates in PEM format."),
             ])
