@@ -130,6 +130,23 @@ struct ConsumerGroupTests {
     }
 
     /// Their clients would take a refused commit for the loss of all partitions.
+    @Test(arguments: [("stream", true, false), ("stream", false, false), ("custom", true, false), ("custom", false, true), ("cooperative-sticky", true, true)])
+    func `a group that needs its own assignor is not converted`(assignor: String, hasUserData: Bool, isConverted: Bool) throws {
+        let fixture = fixture()
+        var (subscription, assignment) = (ConsumerProtocolSubscription(), ConsumerProtocolAssignment())
+        (subscription.topics, assignment.userData) = (["t"], hasUserData ? [1] : nil)
+        let join = fixture.join(protocols: [assignor], metadata: [0, 0] + subscription.encoded(version: 0))
+        let member = try #require(fixture.joined(join))
+        let bytes = [0, 0] + assignment.encoded(version: 0)
+        _ = fixture.sync(member.memberId, member.generationId, [member.memberId: bytes])
+        var request = ConsumerGroupHeartbeatRequest()
+        (request.groupId, request.memberId, request.rebalanceTimeoutMs) = ("g", "newer", 10_000)
+        (request.subscribedTopicNames, request.topicPartitions) = (["t"], [])
+        let response = fixture.shard.heartbeat(request, Caller(id: 0, version: 1, clientID: "c", host: "/h"))
+        #expect(response.errorCode == (isConverted ? 0 : ErrorCode.groupIdNotFound.rawValue))
+        if !isConverted { #expect(fixture.synced(fixture.sync(member.memberId, member.generationId))?.assignment == bytes) }
+    }
+
     @Test func `classic members go on when the last one of the newer protocol leaves`() throws {
         let fixture = fixture()
         var subscription = ConsumerProtocolSubscription()

@@ -61,7 +61,7 @@ struct KafkaFileTests {
     }
 
     @Test(arguments: [
-        "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN",
+        "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "ssl.enabled.mechanisms=SSL",
         "zookeeper.ssl.client.enable=true\nzookeeper.listeners=127.0.0.1:1",
     ])
     func `a name that only seems to secure the broker is refused`(text: String) {
@@ -80,6 +80,37 @@ struct KafkaFileTests {
         #expect(settings.nodeID == 4)
         #expect(settings.listeners == (try BrokerSettings(read(rest))).listeners)
         #expect(settings.controllerListeners.map(\.port) == [rest.contains("9093") ? 9094 : 9093])
+    }
+
+    private static let single = "zookeeper.connect=zk:2181\noffsets.topic.replication.factor=1\n"
+
+    @Test(arguments: [
+        "", "broker.id=0", "broker.id=1\nadvertised.listeners=PLAINTEXT://kafka1:9092",
+        "broker.id=0\nadvertised.host.name=10.0.0.2", "broker.id=1\nadvertised.host.name=a3f09c1b7e42",
+    ])
+    func `a single broker in ZooKeeper mode starts with a warning`(rest: String) {
+        #expect(problems(Self.single + rest) == [])
+        #expect(read(Self.single + rest).ignored.map(\.name) == ["zookeeper.connect"])
+    }
+
+    @Test(arguments: [
+        "broker.id=2", "broker.id=-1", "offsets.topic.replication.factor=3", "default.replication.factor=2",
+        "min.insync.replicas=2",
+        "zookeeper.connect=a:1,b:1", "broker.rack=a",
+        "broker.id=0\nadvertised.listeners=PLAINTEXT://kafka-0.kafka:9092",
+        "broker.id=1\nlog.dirs=kafka-logs-1",
+    ])
+    func `a sign of other brokers prevents a start in ZooKeeper mode`(rest: String) {
+        #expect(problems(Self.single + rest).first?.contains("may be one of several") == true)
+    }
+
+    @Test func `host.name and port count in ZooKeeper mode`() throws {
+        let settings = try BrokerSettings(
+            read(Self.single + "host.name=127.0.0.1\nport=1\nadvertised.host.name=h"))
+        #expect(
+            (settings.listeners + settings.advertised).map(\.description) == [
+                "PLAINTEXT://127.0.0.1:1", "PLAINTEXT://h:1",
+            ])
     }
 
     @Test func `quotation marks around a value are pointed out`() {

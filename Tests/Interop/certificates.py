@@ -40,14 +40,16 @@ class Identity:
 class Authority:
     """A certificate authority with its own directory."""
 
-    def __init__(self, directory: Path, name: str = "Test CA") -> None:
+    def __init__(self, directory: Path, name: str = "Test CA", has_key_id: bool = True) -> None:
         directory.mkdir(parents=True, exist_ok=True)
         self._directory = directory
         self._numbers = itertools.count(1)
         self._key = directory / "ca.key"
         self.certificate = directory / "ca.pem"
         files = ("-keyout", self._key, "-out", self.certificate)
-        usage = ("-addext", "keyUsage=critical,keyCertSign")
+        usage = ["-addext", "keyUsage=critical,keyCertSign"]
+        if not has_key_id:
+            usage += ["-addext", "subjectKeyIdentifier=none", "-addext", "authorityKeyIdentifier=none"]
         openssl("req", "-x509", *EC_KEY, "-nodes", "-subj", f"/CN={name}", "-days", 400, *usage, *files)
 
     def issue(

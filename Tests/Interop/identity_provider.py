@@ -89,6 +89,9 @@ class IdentityProvider:
             def do_GET(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length", 0))).decode()
                 status, response = provider.forced or provider._respond(self.path, self.headers["authorization"])
+                # Kubernetes offers its key set only under the media type of RFC 7517.
+                if self.path == "/jwks" and "application/jwk-set+json" not in self.headers.get("accept", ""):
+                    status, response = 406, b""
                 provider.requests.append((self.path, body))
                 self.send_response(status)
                 self.send_header("content-type", "application/json")

@@ -101,6 +101,15 @@ def test_a_password_needs_a_certificate_if_every_sasl_listener_requires_one(make
     certified = API(server.http_port, basic("ann", "pw"), authority.context(authority.issue("laptop")))
     assert certified.get("session")["principal"] == "User:ann"
 
+    server.properties |= {"authorizer.class.name": "kafka.security.auth.SimpleAclAuthorizer", "super.users": "User:ann"}
+    server.restart()
+    for path, body in (("metrics", None), ("quorum/snapshot", b"")):
+        headers = basic("ann", "pw") | {"x-needletail-admin": "1"}
+        request = urllib.request.Request(f"https://127.0.0.1:{server.http_port}/{path}", body, headers)
+        with pytest.raises(urllib.error.HTTPError, match="401"):
+            urllib.request.urlopen(request, context=bare)
+        assert urllib.request.urlopen(request, context=certified.context).status == 200
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):

@@ -152,3 +152,14 @@ def test_a_dev_cluster_logs_json_with_each_broker_named(tmp_path):
     logged = events(log.read_text())
     assert sorted(event["dev.broker"] for event in logged if event["message"] == "The broker is ready.") == ["1", "2"]
     assert [event["level"] for event in logged if "was killed by signal" in event["message"]] == ["WARN"] * 2
+
+
+def test_a_rejected_client_is_named_once(make_broker):
+    server = make_broker(num_network_threads=1)
+    for client in ["old-billing"] * 50 + [f"unique-{number}" for number in range(200)]:
+        with Connection(server.address) as connection:
+            connection.send(frame(1, 2, client=client))
+            assert connection.is_closed_within(10)
+    server.stop()
+    assert server.log().count("client.id=old-billing") == 1
+    assert 1 < server.log().count("unsupported API version") <= 51

@@ -84,6 +84,21 @@ def test_an_unknown_key_causes_one_prompt_refresh(tmp_path, provider, server):
     assert provider.count("/jwks") <= 3
 
 
+def test_the_keys_follow_a_file(tmp_path, provider, server):
+    file, old = tmp_path / "keys.json", provider.keys[0].token("alice")
+    file.write_bytes(provider.key_set())
+    server.properties["sasl.oauthbearer.jwks.endpoint.url"] = f"file:{file}"
+    assert accepts(server.start(), old)
+    provider.keys = [SigningKey(tmp_path, "first")]
+    new = provider.keys[0].token("alice")
+    file.write_bytes(provider.key_set())
+    eventually(lambda: accepts(server, new), what="another key under the same id")
+    assert not accepts(server, old)
+    file.write_text('{"keys":[]}')
+    eventually(lambda: logged(server, "every token is refused"), what="the empty set")
+    assert not accepts(server, new)
+
+
 def test_the_keys_survive_failed_refreshes(tmp_path, provider, server):
     server.properties["sasl.oauthbearer.jwks.endpoint.refresh.ms"] = 100
     server.start()
@@ -91,7 +106,6 @@ def test_the_keys_survive_failed_refreshes(tmp_path, provider, server):
     for forced, reason in (
         ((500, b""), "status 500"),
         ((200, b"<html>"), "not a JSON"),
-        ((200, b'{"keys":[]}'), "no usable"),
     ):
         provider.forced = forced
         eventually(lambda reason=reason: logged(server, "previous keys stay in use", reason), what=reason)

@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from broker import Broker, BrokerDied, binary, needletail
-from certificates import Authority
+from broker import Broker, BrokerDied, binary, eventually, needletail
+from certificates import Authority, TLSConnection
 from cluster import random_id
 from ports import free_port
+from share_wire import Client
 
 MODULES = "org.apache.kafka.common.security"
 
@@ -183,6 +184,44 @@ def test_bitnami_variables_create_users_and_require_client_certificates(containe
     node.port = mutual_port
     assert node.accepts(authority.client_config(authority.issue("client")))
     assert not node.accepts(authority.client_config())
+
+    renewed = authority.issue("broker")
+    shutil.copy(renewed.key, certs / "kafka.keystore.key")
+    shutil.copy(renewed.certificate, certs / "kafka.keystore.pem")
+
+    def is_renewed() -> bool:
+        with TLSConnection(node.address, authority.context(identity)) as connection:
+            return connection.socket.getpeercert(binary_form=True) == renewed.der
+
+    eventually(is_renewed, what="the new certificate")
+
+
+def test_a_zookeeper_era_container_starts_with_its_topics(container):
+    topics = '"orders:3:1, table:1:1:compact --config=segment.ms=77777,bad:x"'
+    node = container(ADVERTISED_HOST_NAME="localhost", CREATE_TOPICS=topics, CLUSTER_ID="c2hvcA==")
+    node.variables["KAFKA_ZOOKEEPER_CONNECT"] = f"127.0.0.1:{free_port()}"
+    for _ in range(2):
+        metadata = Client(node.restart().address).call("Metadata", 12, topics=None)
+        assert {t["name"]: len(t["partitions"]) for t in metadata["topics"]} == {"orders": 3, "table": 1}
+        assert (metadata["clusterId"], metadata["brokers"][0]["host"]) == ("c2hvcA==", "localhost")
+    described = node.run("topic", "describe", "table")
+    assert "compact" in described and "77777" in described
+    assert "a cluster of its own" in node.log() and "'bad:x' is not created" in node.log()
+
+
+def test_an_initial_topic_waits_for_its_brokers(container):
+    nodes = [container(CREATE_TOPICS="orders:2:3") for _ in range(3)]
+    join(nodes)
+
+    def replicas() -> list[int]:
+        response = Client(nodes[0].address).call("Metadata", 12, topics=[{"name": "orders"}])
+        return [len(part["replicaNodes"]) for part in response["topics"][0]["partitions"]]
+
+    nodes[1].launch()
+    nodes[0].start()
+    assert replicas() == []
+    nodes[2].start()
+    assert eventually(replicas, what="the topic") == [3, 3]
 
 
 def test_a_client_file_takes_its_password_from_providers(container, tmp_path, monkeypatch):

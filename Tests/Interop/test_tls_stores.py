@@ -1,6 +1,5 @@
 """Key stores: their formats, the checks at start, and reloading."""
 
-import shlex
 import shutil
 import ssl
 import subprocess
@@ -92,24 +91,56 @@ def test_every_store_format_is_read(make_broker, ca, tmp_path):
 
 
 @needs_keytool
-def test_a_jks_store_gets_a_command_that_converts_it(make_broker, ca, tmp_path):
+def test_jks_stores_are_read(make_broker, ca, tmp_path):
     identity, jks, trust = ca.issue("broker", key=RSA_KEY), tmp_path / "my store.jks", tmp_path / "trust.jks"
-    source = ("-srckeystore", identity.pkcs12(PASSWORD), "-srcstorepass", PASSWORD)
-    keytool("-importkeystore", *source, "-destkeystore", jks, "-deststoretype", "JKS", "-deststorepass", PASSWORD)
-    # PKCS#12 under the name and the type JKS, which is what current instructions for Kafka produce.
-    keytool("-importcert", "-noprompt", "-file", ca.certificate, "-keystore", trust, "-storepass", PASSWORD)
+    source = ("-srckeystore", identity.pkcs12(PASSWORD), "-srcstorepass", PASSWORD, "-srcalias", "1")
+    target = ("-destkeystore", jks, "-deststoretype", "JKS", "-deststorepass", PASSWORD, "-destkeypass", "of-the-key")
+    keytool("-importkeystore", *source, *target)
+    trusted = ("-keystore", trust, "-storetype", "JKS", "-storepass", PASSWORD)
+    keytool("-importcert", "-noprompt", "-file", ca.certificate, *trusted)
     stores = {"ssl.keystore.location": jks, "ssl.truststore.location": trust, "ssl.client.auth": "required"}
-    passwords = {f"ssl.{name}.password": PASSWORD for name in ("keystore", "truststore", "key")}
-    server = secure(make_broker(started=False), stores | passwords)
-    command = shlex.split(refusal(server).split(": keytool ")[1].split(" (listener")[0])
-    keytool(*command, stdin=f"{PASSWORD}\n" * 3)
-    server.properties["ssl.keystore.location"] = command[command.index("-destkeystore") + 1]
+    server = secure(make_broker(started=False), stores | {"ssl.keystore.password": "wrong"})
+    assert "the password does not open" in refusal(server)
+    server.properties["ssl.keystore.password"] = PASSWORD
+    assert "correct ssl.key.password" in refusal(server)
+    server.properties["ssl.key.password"] = "of-the-key"
     assert served_certificate(server.start().address, ca.context(identity)) == identity.der
 
     server.kill()
-    store = ("-keystore", server.properties["ssl.keystore.location"], "-storepass", PASSWORD)
-    keytool("-genkeypair", "-keyalg", "EC", "-alias", "second", "-dname", "CN=second", *store)
-    assert "several private keys" in refusal(server)
+    for path in (identity.pkcs12(PASSWORD), jks):
+        store = ("-keystore", path, "-storepass", PASSWORD, "-keypass", PASSWORD)
+        keytool("-genkeypair", "-keyalg", "EC", "-alias", "second", "-dname", "CN=second", *store)
+        server.properties["ssl.keystore.location"] = path
+        assert "several private keys" in refusal(server)
+    whole = jks.read_bytes()
+    for length in range(5, len(whole), 311):
+        jks.write_bytes(whole[:length])
+        assert "damaged JKS" in refusal(server)
+
+
+def test_trusted_authorities_may_share_a_subject(make_broker, tmp_path):
+    old, new, stranger = (Authority(tmp_path / name, has_key_id=False) for name in ("old", "new", "stranger"))
+    both, own = tmp_path / "both.pem", old.issue("broker")
+    both.write_text(old.certificate.read_text() + new.certificate.read_text())
+    trust = {"ssl.truststore.location": both, "ssl.client.auth": "required"}
+    server = secure(make_broker(started=False), old.broker_properties(own) | trust).start()
+    for authority in (old, new):
+        assert served_certificate(server.address, old.context(authority.issue("alice"))) == own.der
+    with pytest.raises((OSError, EOFError)):
+        served_certificate(server.address, old.context(stranger.issue("alice")))
+
+
+@needs_keytool
+def test_a_certificate_that_becomes_valid_is_loaded_then(make_broker, ca, tmp_path):
+    store = ca.issue("broker", hosts="IP:127.0.0.1").pkcs12(PASSWORD)
+    server = make_broker(started=False, ssl_keystore_location=store, ssl_keystore_password=PASSWORD)
+    server.properties["listeners"] += f",SSL://127.0.0.1:{free_port()}"
+    server.start()
+    subject = ("-dname", "CN=broker", "-ext", "san=ip:127.0.0.1", "-startdate", "+8S")
+    keytool("-genkeypair", "-keyalg", "EC", *subject, "-keystore", tmp_path / "next", "-storepass", PASSWORD)
+    (tmp_path / "next").replace(store)
+    eventually(lambda: logged(server, "Reloaded TLS settings"), 30, what="the retry")
+    assert len(logged(server, "Cannot reload TLS")) <= 1
 
 
 def test_unusable_settings_stop_the_start_with_the_reason(make_broker, ca, tmp_path):

@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
-from broker import ROOT, needletail
-from isolation import run
+from broker import ROOT, binary, needletail
+from isolation import needs_namespaces, run, with_mounts
 
 
 def test_the_version_has_a_commit():
@@ -69,3 +69,8 @@ def test_incremental_builds_follow_the_checked_out_commit(tmp_path):
     shutil.rmtree(package / ".git")
     assert built() == "unknown"
     assert swift_object.stat().st_mtime_ns == compiled_at
+
+
+@needs_namespaces
+def test_arguments_are_read_without_proc():
+    assert run(*with_mounts(["-t", "tmpfs", "none", "/proc"]), binary(), "--version") == needletail("--version").stdout
