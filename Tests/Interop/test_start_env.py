@@ -198,7 +198,7 @@ def test_bitnami_variables_create_users_and_require_client_certificates(containe
 
 def test_a_zookeeper_era_container_starts_with_its_topics(container):
     topics = '"orders:3:1, table:1:1:compact --config=segment.ms=77777,bad:x"'
-    node = container(ADVERTISED_HOST_NAME="localhost", CREATE_TOPICS=topics, CLUSTER_ID="c2hvcA==")
+    node = container(ADVERTISED_HOST_NAME="localhost", CREATE_TOPICS=topics, CLUSTER_ID="'c2hvcA=='")
     node.variables["KAFKA_ZOOKEEPER_CONNECT"] = f"127.0.0.1:{free_port()}"
     for _ in range(2):
         metadata = Client(node.restart().address).call("Metadata", 12, topics=None)

@@ -90,12 +90,17 @@ package struct ContainerEnvironment {
 
     private mutating func readClusterID() {
         let names = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CFG_CLUSTER_ID"]
-        let ids = names.compactMap { variables.takeOrRead($0, &properties) }
+        // Compose's list syntax keeps quotation marks.
+        let ids = names.compactMap { variables.takeOrRead($0, &properties) }.map {
+            (name: $0.name, value: Properties.unquoted($0.value))
+        }
         guard let first = ids.first else { return }
         for other in ids where other.value != first.value {
             properties.refuse(other.name, "\(first.name) names another cluster; set only one of them")
         }
-        if !first.value.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.=".contains($0)) }) {
+        if first.value.isEmpty
+            || !first.value.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.=".contains($0)) })
+        {
             properties.refuse(
                 first.name,
                 "use only letters, digits, '-', '_', '.' and '='; 'needletail format --random-uuid' prints an id"

@@ -5,12 +5,13 @@ import Vocabulary
 enum TopicVariables {
     /// A malformed entry gets only a warning, because most images ignore the variable.
     static func read(_ variables: inout EnvironmentVariables, _ properties: inout Properties) -> [NewTopic] {
-        let given = variables.take("KAFKA_CREATE_TOPICS_SEPARATOR").map { unquoted($0.value) } ?? ","
+        let given =
+            variables.take("KAFKA_CREATE_TOPICS_SEPARATOR").map { Properties.unquoted($0.value) } ?? ","
         guard let variable = variables.take("KAFKA_CREATE_TOPICS") else { return [] }
         // The separator may be a line break in the shell's notation.
         let separators = given.hasPrefix("$'") ? "" : given
         var topics: [NewTopic] = []
-        for entry in unquoted(variable.value).split(whereSeparator: {
+        for entry in Properties.unquoted(variable.value).split(whereSeparator: {
             $0.isNewline || separators.contains($0)
         }) {
             let words = entry.split(whereSeparator: \.isWhitespace).map(String.init)
@@ -43,9 +44,5 @@ enum TopicVariables {
             topic.configs.append((parts[0], parts[1]))
         }
         return topic
-    }
-
-    private static func unquoted(_ text: String) -> String {
-        Properties.isQuoted(text) ? String(text.dropFirst().dropLast()) : text
     }
 }

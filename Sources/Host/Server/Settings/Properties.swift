@@ -74,6 +74,8 @@ package struct Properties: Sendable {
         value.count > 1 && value.first == value.last && (value.first == "\"" || value.first == "'")
     }
 
+    static func unquoted(_ value: String) -> String { isQuoted(value) ? String(value.dropFirst().dropLast()) : value }
+
     package mutating func setDefault(_ name: String, _ value: String, place: String = "default") {
         if self[name] == nil { set(name, value, place: place) }
     }
