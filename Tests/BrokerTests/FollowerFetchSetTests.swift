@@ -1,10 +1,33 @@
+import CommitLog
 import Partitions
+import Ports
+import Replication
 import Testing
 import Vocabulary
 
 @testable import DataAPIs
 
 struct FollowerFetchSetTests {
+    @Test func `a stream continues after its last response until it is stopped or moved`() {
+        let set = FetchSet(follower: 2)
+        func request(_ offset: Offset, _ stream: ReplicaStream) -> [Offset] {
+            _ = set.set(.init(topic: .name("orders"), index: 0, fetchOffset: offset, stream: stream))
+            return set.takeQueue().map { slot in
+                let from = set[slot].readOffset
+                var read = Partition.Read(error: .none)
+                read.slice = LogSlice(
+                    file: FileID(1), position: 0, byteCount: 1, firstOffset: from, nextOffset: from + 10)
+                set.rest(slot)
+                set.told(slot, read)
+                return from
+            }
+        }
+        #expect([request(0, .start), request(0, .progress), request(10, .progress)] == [[0], [10], [20]])
+        // Only what the follower reports counts for the high watermark.
+        #expect(set[0].fetchOffset == 10)
+        #expect([request(-1, .stop), request(15, .start)] == [[], [15]])
+    }
+
     @Test(arguments: [12, 14, 15] as [Offset])
     func `the high watermark is repeated to a follower that has not advanced`(next: Offset) {
         let set = FetchSet(follower: 2)

@@ -23,7 +23,8 @@ def main(milliseconds: str, source: str, *destinations: str) -> None:
     # A delayed packet re-enters with a local source address, and must be forwarded.
     for name, value in {"all/forwarding": 1, "slow/accept_local": 1, "slow/rp_filter": 0, "all/rp_filter": 0}.items():
         Path("/proc/sys/net/ipv4/conf", name).write_text(str(value))
-    run("ip", "link", "set", "slow", "txqueuelen", "10000", "up")
+    mtu = max(int(file.read_text()) for file in Path("/sys/class/net").glob("*/mtu") if file.parent.name != "lo")
+    run("ip", "link", "set", "slow", "mtu", str(mtu), "txqueuelen", "10000", "up")
     run("ip", "route", "add", "default", "dev", "slow", "src", source, "table", "100")
     for destination in destinations:
         run("ip", "rule", "add", "iif", "lo", "to", destination, "table", "100")

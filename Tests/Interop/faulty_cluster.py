@@ -144,6 +144,10 @@ class FaultyCluster(Cluster):
         for server in self.servers:
             self._set_fault(server)
 
+    def use_large_packets(self) -> None:
+        """Otherwise the delay line's time per packet limits the throughput."""
+        self._network.set_mtu(65000)
+
     def add_round_trip(self, server: NeedletailServer, milliseconds: int) -> None:
         """Delays the broker's packets to its peers. Distance is not a fault, so `heal` does not remove it."""
         script = str(Path(__file__).with_name("delay_line.py"))

@@ -69,6 +69,11 @@ class Hosts:
             subprocess.run(["ip", "link", "delete", f"{name}o"], capture_output=True)
         subprocess.run(["ip", "link", "delete", self.bridge], capture_output=True)
 
+    def set_mtu(self, mtu: int) -> None:
+        for name in self.names:
+            run("ip", "link", "set", f"{name}o", "mtu", str(mtu))
+            run("ip", "-n", name, "link", "set", f"{name}i", "mtu", str(mtu))
+
     # --- the network fails ---
 
     def cut(self, sender: int, receiver: int) -> None:

@@ -76,6 +76,8 @@ extension Partition {
         /// How often the log had been cut.
         package var cuts = 0
         package var startOffset: Offset = 0
+        /// A follower has appended only the batches before an invalid one.
+        package var isPartial = false
         /// The partition was taken offline during the write.
         var wentOffline = false
     }

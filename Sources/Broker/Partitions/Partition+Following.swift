@@ -69,8 +69,9 @@ extension Partition {
                 return Appended(failure: Failure(code: .fencedLeaderEpoch, message: "the leader of \(id) has changed"))
             }
             let before = LogEnd(log)
+            let byteCount: Int
             do throws(LogError) {
-                _ = try log.appendAsFollower(records, now: now)
+                byteCount = try log.appendAsFollower(records, now: now).byteCount
             } catch {
                 return Appended(failure: Self.failure(of: error, id))
             }
@@ -78,6 +79,7 @@ extension Partition {
             let readers = standing.withLock { $0.follow(highWatermark: highWatermark, logEnd: end) }
             var result = appended(&files, log, since: before, awaits: true, isUrgent: !catchesUp, loop: loop)
             result.wake |= readers
+            result.isPartial = byteCount < records.count
             return result
         }
     }

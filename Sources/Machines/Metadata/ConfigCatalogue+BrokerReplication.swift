@@ -38,11 +38,11 @@ extension ConfigCatalogue {
             "replica.fetch.wait.max.ms", .int, "500", .any, .high, .later,
             does: "How long a follower's fetch waits for data.")
         add(
-            "replica.fetch.max.bytes", .int, "1048576", .atLeast(0), .medium, .later,
+            "replica.fetch.max.bytes", .int, "1048576", .atLeast(0), .medium, .atStart,
             does: "Maximum bytes per partition in a follower's fetch.")
         add(
-            "replica.fetch.response.max.bytes", .int, "10485760", .atLeast(0), .medium, .later,
-            does: "Maximum total bytes in a follower's fetch.")
+            "replica.fetch.response.max.bytes", .int, "10485760", .atLeast(0), .medium, .atStart,
+            does: "Maximum total bytes in a follower's fetch. At most 4 MiB are used.")
         add(
             "replica.fetch.backoff.ms", .int, "1000", .atLeast(0), .medium, .later,
             does: "Delay before a follower retries a failed fetch.")

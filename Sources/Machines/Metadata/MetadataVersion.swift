@@ -22,6 +22,9 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     package static let latest: MetadataVersion = .healthReports
     package static let feature: String = "metadata.version"
 
+    /// Followers may ask their leaders to stream.
+    package static let streamedReplication: MetadataVersion = .healthReports
+
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 }
 

@@ -16,6 +16,8 @@ package struct LogLookUp: Sendable {
     let boundHints: Boundaries.Hints
     /// An earlier result for the same request, whose checksums need no second check.
     package var verified: LogSlice?
+    /// Also read the header after the slice, if `LogSlice.nextOffset` needs that.
+    package var findsNextOffset = false
 
     /// What is worth remembering, since the next reader may ask for it.
     struct Findings: Sendable {
@@ -154,10 +156,16 @@ package struct LogLookUp: Sendable {
             count = try segment.validBytes(from: place, count: count, verified: known ?? 0, disk, mayWait: mayWait)
             if count == 0 { return .damaged(position: place.position, detail: "batch checksum or offset mismatch") }
         }
+        let end = min(wanted.bound, segment.endOffset)
+        var nextOffset = Int64(count) < available ? nil : end
+        if nextOffset == nil, findsNextOffset, let base = try search.baseOffset(at: place.position + Int64(count)), base > wanted.from, base < end {
+            nextOffset = base
+            findings.cut = (base.value...base.value, place.position + Int64(count))
+        }
         let slice = LogSlice(
             file: segment.log, position: place.position, byteCount: count,
             firstOffset: Offset(place.baseOffset), hasSuccessor: wanted.bound > segment.endOffset,
-            isCut: Int64(count) < available)
+            isCut: Int64(count) < available, nextOffset: nextOffset)
         let isExhausted = wanted.skipsEmpty && place.isEmpty && place.position + Int64(place.size) == segment.size
         return isExhausted ? .next(empty: slice) : .slice(slice)
     }

@@ -85,6 +85,7 @@ extension LogReader.View {
             if next - start.position == Int64(BatchHeader.byteCount) { return nil }
         }
         var count = available
+        var nextOffset = min(wanted.bound, end)
         if available > Int64(wanted.maxBytes) {
             let border = start.position + Int64(wanted.maxBytes)
             let behind = recent[first...].partitionPoint(where: {
@@ -92,11 +93,13 @@ extension LogReader.View {
             })
             if behind > first + 1 {
                 count = recent[behind - 1].position - start.position
+                nextOffset = Offset(recent[behind - 1].baseOffset)
             } else {
                 // Not even the first has room.
                 guard wanted.minOneBatch else { return .nothing }
                 if behind < recent.count, recent[behind].baseOffset < end.value {
                     count = recent[behind].position - start.position
+                    nextOffset = Offset(recent[behind].baseOffset)
                 }
             }
         }
@@ -104,7 +107,7 @@ extension LogReader.View {
             LogSlice(
                 file: segments[index].log, position: start.position, byteCount: Int(count),
                 firstOffset: Offset(start.baseOffset), hasSuccessor: wanted.bound > end,
-                isCut: count < available))
+                isCut: count < available, nextOffset: nextOffset))
     }
 
     /// Where `bound` lies in a segment, everything before being below it; nil when that is not known here.

@@ -12,12 +12,14 @@ package struct LogSlice: Equatable, Sendable {
     package let hasSuccessor: Bool
     /// There was no room for more of this segment.
     package let isCut: Bool
+    /// Where a read of the following batches begins. Nil if that was not looked up.
+    package let nextOffset: Offset?
     /// Transactions with records in it that count for nothing, for readers who asked for that.
     package internal(set) var aborted: [AbortedTransaction] = []
 
     package init(
         file: FileID, position: Int64, byteCount: Int, firstOffset: Offset, hasSuccessor: Bool = false,
-        isCut: Bool = false
+        isCut: Bool = false, nextOffset: Offset? = nil
     ) {
         self.file = file
         self.position = position
@@ -25,6 +27,7 @@ package struct LogSlice: Equatable, Sendable {
         self.firstOffset = firstOffset
         self.hasSuccessor = hasSuccessor
         self.isCut = isCut
+        self.nextOffset = nextOffset
     }
 }
 

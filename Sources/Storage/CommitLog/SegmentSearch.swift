@@ -64,6 +64,10 @@ struct SegmentSearch: ~Copyable {
         return place
     }
 
+    mutating func baseOffset(at position: Int64) throws(DiskError) -> Offset? {
+        if case .batch(let header) = try scanner.header(at: position) { Offset(header.baseOffset) } else { nil }
+    }
+
     /// A longer scan must not run on an event loop.
     private static let inlineSkipBytesMax: Int64 = 64 << 10
 

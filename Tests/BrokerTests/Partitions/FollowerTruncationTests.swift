@@ -114,6 +114,29 @@ struct FollowerTruncationTests {
         }
     }
 
+    @Test(
+        arguments: [(4, ReplicaStream.progress), (3, nil), (5, nil), (nil, .start)]
+            as [(Offset?, ReplicaStream?)])
+    func `a streamed response counts only if it begins at the log end`(first: Offset?, next: ReplicaStream?)
+        throws
+    {
+        let (partition, session) = (try follower(), LeaderSession(leader: 2))
+        func exchange(_ first: Offset?) throws -> (entry: ReplicaFetchCall.Entry, isAccepted: Bool) {
+            let request = session.nextRequest(by: 1, epoch: 1, loop: LoopID(0)) { _ in true }
+            let (call, number) = try #require(request)
+            _ = session.answered(number, .none, sessionID: 1)
+            let copy = try #require(session.copy(partition.key, answeredBy: number))
+            let isAccepted = session.accepts(partition.key, firstOffset: first, for: copy)
+            if isAccepted { session.appended(partition.key) }
+            return (call.entries[0], isAccepted)
+        }
+        session.add(partition, leaderEpoch: 5)
+        #expect(try exchange(4).entry.stream == .start)
+        #expect(try exchange(first).isAccepted == (first == 4))
+        let entry = try exchange(4).entry
+        #expect(entry.stream == next && entry.fetchOffset == 4)
+    }
+
     @Test func `a report lists the epochs newest first, and only in the current leader epoch`() throws {
         let partition = try follower()
         #expect(partition.logReport(in: 5)?.epochs == [.init(epoch: 3, end: 4), .init(epoch: 0, end: 2)])

@@ -17,6 +17,7 @@ struct FetchRequestFrame {
         var durable: Offset?
         /// What it got from `fetchOffset` on makes no sense.
         var isSuspect = false
+        var stream: ReplicaStream?
     }
 
     /// A topic is named by its id from version 13 on.
@@ -101,6 +102,7 @@ struct FetchRequestFrame {
         while let tag = try nextTag(frame, &at, &left) {
             if tag.number == ReplicaFetchTag.durable { partition.durable = Offset(try readInt64(frame, &at)) }
             if tag.number == ReplicaFetchTag.suspect { partition.isSuspect = true }
+            if tag.number == ReplicaFetchTag.stream { partition.stream = ReplicaStream(rawValue: try readInt8(frame, &at)) }
             at = tag.end
         }
         return partition

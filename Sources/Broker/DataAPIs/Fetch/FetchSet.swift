@@ -1,4 +1,6 @@
+import CommitLog
 import Partitions
+import Replication
 import Vocabulary
 
 /// The partitions that one consumer reads, and which of them may have something for it.
@@ -32,6 +34,13 @@ final class FetchSet {
         /// A follower has its answer, and names it when it has taken that.
         var isResting = false
         var decision: FetchAuthorizer.Decision = .pending
+        var isStreaming = false
+        /// Where the last response of a stream ended.
+        var streamOffset: Offset?
+
+        var readOffset: Offset { streamOffset ?? fetchOffset }
+        /// The histories were compared when the stream began, and a leader does not truncate within its epoch.
+        var epochToCompare: LeaderEpoch { streamOffset == nil ? lastFetchedEpoch : .unknown }
 
         /// Whether the client was told otherwise before, records apart.
         func isNews(_ read: Partition.Read) -> Bool {
@@ -84,13 +93,22 @@ final class FetchSet {
         if let known = slots[key] {
             slot = known
             if follower != nil {
+                if wanted.stream == .stop {
+                    rest(slot)
+                    return slot
+                }
                 reports.append(slot)
                 entries[slot]!.durable = wanted.durable
                 entries[slot]!.startOffset = wanted.startOffset
                 if wanted.fetchOffset < 0 { return slot }
+                if wanted.stream == .progress {
+                    entries[slot]!.fetchOffset = wanted.fetchOffset
+                    entries[slot]!.lastFetchedEpoch = wanted.lastFetchedEpoch
+                    return slot
+                }
                 entries[slot]!.isResting = false
                 // A follower that has truncated, or asks again, has ignored the last high watermark.
-                if wanted.fetchOffset <= entries[slot]!.fetchOffset { entries[slot]!.toldHighWatermark = -1 }
+                if wanted.fetchOffset <= entries[slot]!.readOffset { entries[slot]!.toldHighWatermark = -1 }
             }
             entries[slot]!.fetchOffset = wanted.fetchOffset
             entries[slot]!.isSuspect = wanted.isSuspect
@@ -114,6 +132,8 @@ final class FetchSet {
             slots[key] = slot
             if follower != nil { reports.append(slot) }
         }
+        entries[slot]!.isStreaming = follower != nil && wanted.stream == .start
+        entries[slot]!.streamOffset = nil
         enqueue(slot)
         return slot
     }
@@ -167,7 +187,7 @@ final class FetchSet {
                 return false
             }
             entries[slot]!.isQueued = false
-            return true
+            return !entries[slot]!.isResting
         }
     }
 
@@ -184,6 +204,11 @@ final class FetchSet {
         entries[slot]!.toldStartOffset = read.startOffset
         entries[slot]!.toldReplicated = read.removals?.replicated
         entries[slot]!.toldError = read.error != .none
+        guard entries[slot]!.isStreaming, let slice = read.slice else { return }
+        // If the end is unknown the records are sent again, on which the follower names its offset.
+        entries[slot]!.streamOffset = slice.nextOffset ?? entries[slot]!.readOffset
+        entries[slot]!.isResting = false
+        enqueue(slot)
     }
 }
 

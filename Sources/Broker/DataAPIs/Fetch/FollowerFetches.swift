@@ -48,7 +48,8 @@ struct FollowerFetches {
         }
     }
 
-    /// Reads the queued partitions. One that returns records is not read again until the follower names it.
+    /// Reads the queued partitions. Unless it streams, one that returns records is not read again until the follower
+    /// names it.
     func collect(for follower: BrokerID, _ wait: FetchWait) -> FetchFound {
         let (set, throttle, now) = (wait.set, loop.broker.throttles.leader, loop.now)
         let throttledUntil = throttle.nextFree(after: now)
@@ -69,7 +70,7 @@ struct FollowerFetches {
             if let lookUp = read.lookUp, let partition = set[slot].partition {
                 found.lookUps.append(
                     FetchLookUp(
-                        slot: slot, partition: partition, offset: set[slot].fetchOffset, lookUp: lookUp))
+                        slot: slot, partition: partition, offset: set[slot].readOffset, lookUp: lookUp))
                 set.enqueue(slot)
             } else if read.slice != nil || read.error != .none || read.diverging != nil {
                 found.byteCount += read.slice?.byteCount ?? 0
@@ -106,7 +107,7 @@ struct FollowerFetches {
             }
         }
         // The slot stays queued while a batch did not fit or records are uncommitted: no append may follow to wake it.
-        if hasChanged || min(entry.fetchOffset, read.highWatermark) < read.bound { wait.set.enqueue(slot) }
+        if hasChanged || min(entry.readOffset, read.highWatermark) < read.bound { wait.set.enqueue(slot) }
         found.seen.append((slot, read.bound))
     }
 

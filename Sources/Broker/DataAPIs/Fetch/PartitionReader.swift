@@ -58,8 +58,8 @@ final class PartitionReader {
             return Partition.Read(error: error)
         }
         var read = partition.read(
-            from: entry.fetchOffset, maxBytes: maxBytes, minOneBatch: minOneBatch, isolation: wait.isolation,
-            currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.lastFetchedEpoch,
+            from: entry.readOffset, maxBytes: maxBytes, minOneBatch: minOneBatch, isolation: wait.isolation,
+            currentEpoch: entry.currentLeaderEpoch, lastFetchedEpoch: entry.epochToCompare,
             // An HTTP client expects to read what it has just written, and a follower's high watermark lags.
             followerWillDo: wait.version >= 11 && wait.set.follower == nil && !wait.context.origin.isHTTP,
             // A consumer stays with the follower in its rack for minutes, however far that falls behind.
@@ -70,10 +70,12 @@ final class PartitionReader {
         }
         guard var lookUp = read.lookUp else { return read }
         if wait.minBytes > 1 { lookUp.verified = wait.verified[slot] }
+        lookUp.findsNextOffset = entry.isStreaming
+        read.lookUp = lookUp
         var outcome = Result(running: lookUp, mayWait: false)
         // The pages that the pool read may have been evicted again.
         if outcome.wouldWait, let known = wait.lookedUp[slot], known.wanted.partition === partition,
-            known.wanted.offset == entry.fetchOffset
+            known.wanted.offset == entry.readOffset
         {
             outcome = known.outcome
             // Earlier partitions have used up the room since.
@@ -83,7 +85,7 @@ final class PartitionReader {
         }
         if !outcome.wouldWait { read.found(outcome) }
         if wait.minBytes > 1, let slice = read.slice { wait.verified[slot] = slice }
-        if read.isDamaged { loop.post(.control(.suspected(partition, from: entry.fetchOffset))) }
+        if read.isDamaged { loop.post(.control(.suspected(partition, from: entry.readOffset))) }
         return read
     }
 

@@ -5,9 +5,8 @@ import Vocabulary
 
 /// What one loop copies from one leader, and what that is to be asked next.
 ///
-/// A fetch session as consumers have them (KIP-227), but for two things. A partition is named again only when its last records have been
-/// taken, so nothing is sent twice while requests overlap. And a second request may follow while the first one waits for records: to tell
-/// at once what has become durable.
+/// A fetch session (KIP-227) whose requests overlap. The leader sends no record twice: it waits until a partition is named again, or
+/// continues where its last response ended (`ReplicaStream`).
 final class LeaderSession {
     /// A partition that is copied.
     struct Copy {
@@ -28,6 +27,17 @@ final class LeaderSession {
         fileprivate(set) var isHeld = false
         /// It had all that was committed when the leader answered last.
         fileprivate(set) var hasCaughtUp = false
+        fileprivate var stream = StreamState.off
+        /// False after a gap in the offsets, which cannot be told from a lost response.
+        fileprivate var mayStream = true
+    }
+
+    fileprivate enum StreamState {
+        case off
+        /// The next records are those at the requested offset.
+        case requested
+        /// The next records follow those of the previous response.
+        case running
     }
 
     let leader: BrokerID
@@ -53,10 +63,14 @@ final class LeaderSession {
     var isProbing = false
     var pacer = FetchPacer()
     var window = FetchWindow()
+    var pipeline = FetchPipeline()
+    var isPacingScheduled = false
+    private let limits: ReplicaFetchCall.Limits
     /// Ends the pacer's hold.
     var holdTimer: LoopTimers.Timer?
 
-    init(leader: BrokerID, catchesUp: Bool = false) {
+    init(leader: BrokerID, catchesUp: Bool = false, limits: ReplicaFetchCall.Limits = .init()) {
+        self.limits = limits
         self.leader = leader
         self.catchesUp = catchesUp
     }
@@ -91,6 +105,19 @@ final class LeaderSession {
         name(key)
     }
 
+    /// All records of a response are in the log.
+    func appended(_ key: TopicIDPartition) { copies[key]?.stream == .running ? name(key) : wantsMore(key) }
+
+    /// Checks that a streamed response begins at the log end, and requests that offset again if not.
+    /// - Parameter firstOffset: nil if the response would truncate the log. Only a requested offset may lead to that.
+    func accepts(_ key: TopicIDPartition, firstOffset: Offset?, for copy: Copy) -> Bool {
+        if copy.stream == .requested { copies[key]?.stream = .running }
+        guard copy.stream == .running, firstOffset != copy.partition.logEnd else { return true }
+        if firstOffset != nil { copies[key]?.mayStream = false }
+        wantsMore(key)
+        return false
+    }
+
     /// Local retention can move the log start first. The leader must still hear of it, for DeleteRecords and to expand the ISR.
     func leaderStarts(_ key: TopicIDPartition, at start: Offset) {
         if let copy = copies[key], !copy.isHeld, copy.toldStart < start { name(key) }
@@ -98,19 +125,29 @@ final class LeaderSession {
 
     func suspect(_ key: TopicIDPartition) { copies[key]?.isSuspect = true }
 
-    func hold(_ key: TopicIDPartition) { copies[key]?.isHeld = true }
+    func hold(_ key: TopicIDPartition) {
+        copies[key]?.isHeld = true
+        if copies[key]?.stream != .off { name(key) }
+    }
 
     func setCaughtUp(_ key: TopicIDPartition, _ hasCaughtUp: Bool) { copies[key]?.hasCaughtUp = hasCaughtUp }
 
     // MARK: - Requests
 
+    func nextPacedRequestAt(now: Instant) -> Instant? {
+        epoch == 0 || isIdle || isProbing ? nil : pipeline.nextRequestAt(inFlight: underWay, now: now)
+    }
+
     /// What is to be sent now, and its number; nil when there is nothing, or enough is under way.
-    func nextRequest(by replica: BrokerID, epoch replicaEpoch: Int64, loop: LoopID) -> (call: ReplicaFetchCall, number: Int)? {
+    func nextRequest(
+        by replica: BrokerID, epoch replicaEpoch: Int64, loop: LoopID, now: Instant = .init(nanoseconds: 0), streams: (Partition) -> Bool = { _ in false }
+    ) -> (call: ReplicaFetchCall, number: Int)? {
         // The leader counts on this very process: all is told anew.
         if replicaEpoch != self.replicaEpoch { begin() }
         self.replicaEpoch = replicaEpoch
         if isIdle || isProbing || pacer.isHolding { return nil }
-        if underWay > 0, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
+        let isPaced = nextPacedRequestAt(now: now).map { $0 <= now } ?? false
+        if underWay > 0, !isPaced, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
         if epoch == 0 {
             forgotten = []
             for key in copies.keys where !copies[key]!.isHeld { wantsMore(key) }
@@ -119,10 +156,10 @@ final class LeaderSession {
         lastRequest += 1
         let keys = named.sorted()
         named = []
-        let entries = keys.compactMap { entry(of: $0, loop) }
+        let entries = keys.compactMap { entry(of: $0, loop, streams) }
         if epoch == 0, entries.isEmpty { return nil }
-        var limits = ReplicaFetchCall.Limits()
-        limits.bytesMax = Int32(window.bytes)
+        var limits = limits
+        limits.bytesMax = min(limits.bytesMax, Int32(window.bytes))
         // No other request may follow before the session is there; a leader that gives none is not asked without a pause.
         if epoch == 0 { limits.waitMs = isDenied ? 20 : 0 }
         let call = ReplicaFetchCall(
@@ -131,13 +168,21 @@ final class LeaderSession {
         forgotten = []
         if epoch > 0 { epoch = epoch == .max ? 1 : epoch + 1 }
         underWay += 1
+        pipeline.sent(at: now)
         return (call, lastRequest)
     }
 
-    private func entry(of key: TopicIDPartition, _ loop: LoopID) -> ReplicaFetchCall.Entry? {
+    private func entry(of key: TopicIDPartition, _ loop: LoopID, _ streams: (Partition) -> Bool) -> ReplicaFetchCall.Entry? {
         guard var copy = copies[key] else { return nil }
         copy.isNamed = false
         defer { copies[key] = copy }
+        if copy.isHeld, copy.stream != .off {
+            copy.stream = .off
+            guard epoch > 0 else { return nil }
+            return ReplicaFetchCall.Entry(
+                partition: key, leaderEpoch: copy.leaderEpoch, fetchOffset: nil, lastFetchedEpoch: .unknown, startOffset: -1, durable: -1,
+                isSuspect: false, stream: .stop)
+        }
         // Its part has changed: the loop will hear of that.
         guard !copy.isHeld, let place = copy.partition.placeToTell(by: loop), place.leaderEpoch == copy.leaderEpoch else { return nil }
         defer {
@@ -146,10 +191,12 @@ final class LeaderSession {
             copy.isSuspect = false
             copy.toldStart = place.startOffset
         }
+        if copy.isOffsetDue { copy.stream = copy.mayStream && streams(copy.partition) ? .requested : .off }
+        let stream: ReplicaStream? = copy.stream == .running ? .progress : copy.stream == .requested && copy.isOffsetDue ? .start : nil
         return ReplicaFetchCall.Entry(
-            partition: key, leaderEpoch: place.leaderEpoch, fetchOffset: copy.isOffsetDue ? place.end : nil,
+            partition: key, leaderEpoch: place.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? place.end : nil,
             lastFetchedEpoch: place.lastEpoch, startOffset: place.startOffset, durable: place.durable,
-            isSuspect: copy.isSuspect)
+            isSuspect: copy.isSuspect, stream: stream)
     }
 
     // MARK: - Answers
@@ -171,7 +218,7 @@ final class LeaderSession {
     /// The connection is gone, or the leader knows nothing of the session.
     func begin() {
         underWay = 0
-        window = FetchWindow()
+        (window, pipeline) = (FetchWindow(), FetchPipeline())
         firstRequest = lastRequest + 1
         epoch = 0
     }

@@ -15,6 +15,7 @@ struct ReplicaFetchCall: ClientCall {
         let durable: Offset
         /// What the leader sent from there on makes no sense.
         let isSuspect: Bool
+        var stream: ReplicaStream?
     }
 
     let replica: BrokerID
@@ -45,6 +46,7 @@ struct ReplicaFetchCall: ClientCall {
         var size = 4 + 4 + 4 + 1 + 4 + 4
         size += listSize(entries.map(\.partition), each: 4 + 4 + 8 + 4 + 8 + 4 + Self.tagsSize)
         size += entries.count { $0.isSuspect } * taggedFieldSize(Self.suspectTag, byteCount: 0)
+        size += entries.count { $0.stream != nil } * taggedFieldSize(ReplicaFetchTag.stream, byteCount: 1)
         size += listSize(forgotten, each: 4)
         size += stringSize("", flexible: true)
         size += uvarintSize(1) + taggedFieldSize(Self.replicaStateTag, byteCount: 13)
@@ -96,10 +98,14 @@ struct ReplicaFetchCall: ClientCall {
         writeInt32(entry.lastFetchedEpoch.value, out, &at)
         writeInt64(entry.startOffset.value, out, &at)
         writeInt32(limits.partitionBytesMax, out, &at)
-        writeUVarint(entry.isSuspect ? 2 : 1, out, &at)
+        writeUVarint((entry.isSuspect ? 2 : 1) + (entry.stream == nil ? 0 : 1), out, &at)
         writeTag(Self.durableTag, byteCount: 8, out, &at)
         writeInt64(entry.durable.value, out, &at)
         if entry.isSuspect { writeTag(Self.suspectTag, byteCount: 0, out, &at) }
+        if let stream = entry.stream {
+            writeTag(ReplicaFetchTag.stream, byteCount: 1, out, &at)
+            writeInt8(stream.rawValue, out, &at)
+        }
     }
 
     /// Neighbours of one topic.
@@ -120,4 +126,15 @@ struct ReplicaFetchCall: ClientCall {
 package enum ReplicaFetchTag {
     package static let durable: UInt32 = 10_000
     package static let suspect: UInt32 = 10_001
+    package static let stream: UInt32 = 10_002
+}
+
+/// Lets a leader continue where its last response ended, before the follower has received that response.
+package enum ReplicaStream: Int8 {
+    /// Send from the fetch offset, and continue.
+    case start
+    /// The fetch offset only reports the follower's log end.
+    case progress
+    /// Send nothing until the next fetch offset. The entry reports nothing.
+    case stop
 }

@@ -37,6 +37,9 @@ package final class ReplicaFetcher: PartitionObserver {
     private var assignments: [TopicIDPartition: LeaderSession] = [:]
     /// The sessions that may have a request to send.
     private var queued: [LeaderSession] = []
+    private lazy var limits: ReplicaFetchCall.Limits = ReplicaFetchCall.Limits(
+        bytesMax: Int32(clamping: max(1, loop.configs.number("replica.fetch.response.max.bytes"))),
+        partitionBytesMax: Int32(clamping: max(1, loop.configs.number("replica.fetch.max.bytes"))))
     private var stalls: ReplicationStalls = ReplicationStalls()
     /// The partitions that all requests so far have named. For tests.
     private(set) var requestedPartitions: Int = 0
@@ -65,7 +68,8 @@ package final class ReplicaFetcher: PartitionObserver {
     }
 
     private func add(_ partition: Partition, leaderEpoch: LeaderEpoch, to key: SessionKey) {
-        let session = sessions[key] ?? LeaderSession(leader: key.leader, catchesUp: key.isCatchingUp)
+        let session =
+            sessions[key] ?? LeaderSession(leader: key.leader, catchesUp: key.isCatchingUp, limits: limits)
         (sessions[key], assignments[partition.key]) = (session, session)
         session.add(partition, leaderEpoch: leaderEpoch)
         enqueue(session)
@@ -108,7 +112,9 @@ package final class ReplicaFetcher: PartitionObserver {
         let epoch = loop.topology.image.brokers[loop.nodeID]?.epoch ?? -1
         for session in queued {
             session.isQueued = false
-            while let (call, number) = session.nextRequest(by: loop.nodeID, epoch: epoch, loop: loop.id) {
+            while let (call, number) = session.nextRequest(
+                by: loop.nodeID, epoch: epoch, loop: loop.id, now: loop.now, streams: mayStream)
+            {
                 requestedPartitions += call.entries.count
                 let purpose: PeerPurpose = session.catchesUp ? .catchUp : .replication
                 peers.send(call, to: session.leader, for: purpose, waitMs: call.limits.waitMs) {
@@ -117,19 +123,37 @@ package final class ReplicaFetcher: PartitionObserver {
                     case .success(let response):
                         session.window.received(
                             byteCount: response.frame.count, requestedAt: sentAt, now: loop.now)
-                        handle(response, number, session)
+                        handle(response, number, session, sentAt: sentAt)
                     case .failure(let failure): requestFailed(number, session, failure.reason)
                     }
                 }
             }
+            schedulePacedRequest(of: session)
         }
         queued.removeAll(keepingCapacity: true)
         return true
     }
 
+    private func mayStream(_ partition: Partition) -> Bool {
+        loop.topology.image.metadataVersion >= .streamedReplication && !isThrottled(partition)
+    }
+
+    private func schedulePacedRequest(of session: LeaderSession) {
+        guard !session.isPacingScheduled, let time = session.nextPacedRequestAt(now: loop.now),
+            time > loop.now
+        else { return }
+        session.isPacingScheduled = true
+        loop.timers.schedule(at: time) { [unowned self] in
+            session.isPacingScheduled = false
+            enqueue(session)
+        }
+    }
+
     // MARK: - Responses
 
-    private func handle(_ response: PeerConnections.Response, _ number: Int, _ session: LeaderSession) {
+    private func handle(
+        _ response: PeerConnections.Response, _ number: Int, _ session: LeaderSession, sentAt: Instant
+    ) {
         var parts: [FetchedPartition] = []
         var at = response.bodyAt
         do throws(WireError) {
@@ -149,6 +173,8 @@ package final class ReplicaFetcher: PartitionObserver {
                 [("leader", "\(session.leader)"), ("reason", "\(error)")])
             return requestFailed(number, session, "\(error)")
         }
+        session.pipeline.received(
+            recordBytes: parts.reduce(0) { $0 + $1.records.count }, requestedAt: sentAt, now: loop.now)
         let unknownTopicPauseMs = min(
             Self.retryMs + Int64(parts.count { $0.error == .unknownTopicId } / Self.unknownTopicRetriesPerMs),
             Self.unknownTopicRetryMaxMs)
@@ -161,7 +187,9 @@ package final class ReplicaFetcher: PartitionObserver {
             }
             apply(part, UnsafeRawBufferPointer(rebasing: response.frame[part.records]), to: replica, session)
         }
-        if session.pacer.responseHandled(byteCount: response.frame.count, now: loop.now) {
+        if !session.pipeline.isPacing(at: loop.now),
+            session.pacer.responseHandled(byteCount: response.frame.count, now: loop.now)
+        {
             session.holdTimer = loop.timers.schedule(at: loop.now.adding(milliseconds: FetchPacer.holdMs)) {
                 [unowned self] in
                 session.pacer.timedOut(now: loop.now)
@@ -199,6 +227,11 @@ package final class ReplicaFetcher: PartitionObserver {
         _ session: LeaderSession
     ) {
         let partition = replica.partition
+        if !records.isEmpty || part.diverging != nil || part.error == .offsetOutOfRange {
+            let first =
+                records.count < 8 ? nil : Offset(Int64(bigEndian: records.loadUnaligned(as: Int64.self)))
+            guard session.accepts(partition.key, firstOffset: first, for: replica) else { return }
+        }
         if let diverging = part.diverging {
             return adjust(.cut(to: diverging.endOffset, epoch: diverging.epoch), replica, session)
         }
@@ -261,8 +294,10 @@ package final class ReplicaFetcher: PartitionObserver {
             session.hold(partition.key)
             loop.broker.throttles.follower.charge(records.count, at: loop.now)
             resume(partition, replica.leaderEpoch)
-        } else {
+        } else if appended.isPartial {
             session.wantsMore(partition.key)
+        } else {
+            session.appended(partition.key)
         }
         return true
     }
