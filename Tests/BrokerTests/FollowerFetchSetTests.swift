@@ -8,6 +8,17 @@ import Vocabulary
 @testable import DataAPIs
 
 struct FollowerFetchSetTests {
+    @Test func `a deferred slot is read once per interval`() {
+        let set = FetchSet(follower: 2)
+        let slot = set.set(.init(topic: .name("orders"), index: 0))
+        let readAt = (0..<120 as Range<Int64>).filter { now in
+            set.enqueueLater(slot)
+            set.enqueueDeferred(ifDueAt: .ms(now))
+            return set.takeQueue() == [slot]
+        }
+        #expect(readAt == [0, 50, 100])
+    }
+
     @Test func `a stream continues after its last response until it is stopped or moved`() {
         let set = FetchSet(follower: 2)
         func request(_ offset: Offset, _ stream: ReplicaStream) -> [Offset] {

@@ -38,7 +38,9 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         authorizer = FetchAuthorizer(loop: loop)
         reader = PartitionReader(loop: loop, watches: watches, authorizer: authorizer)
         consumers = ConsumerFetches(loop: loop, reader: reader)
-        followers = FollowerFetches(loop: loop, reader: reader, writer: writer)
+        followers = FollowerFetches(
+            loop: loop, reader: reader, writer: writer,
+            servesFromFollowers: loop.broker.config.sendsConsumersToTheirRack)
         forwarder = FetchForwarder(loop: loop, peers: peers)
         responder = FetchResponder(loop: loop, connections: connections)
         writer.addObserver(self)

@@ -34,6 +34,7 @@ final class FetchSet {
         /// A follower has its answer, and names it when it has taken that.
         var isResting = false
         var decision: FetchAuthorizer.Decision = .pending
+        var isDeferred = false
         var isStreaming = false
         /// Where the last response of a stream ended.
         var streamOffset: Offset?
@@ -69,6 +70,10 @@ final class FetchSet {
     var toldAt = Instant(nanoseconds: 0)
     /// Slots of which the follower has told something since.
     private var reports: [Int] = []
+
+    private var deferred: [Int] = []
+    private var deferredUntil = Instant(nanoseconds: 0)
+    private static let deferralMs: Int64 = 50
 
     init(follower: BrokerID? = nil) { self.follower = follower }
 
@@ -166,6 +171,23 @@ final class FetchSet {
 
     /// It is not looked at before the follower names it.
     func rest(_ slot: Int) { entries[slot]!.isResting = true }
+
+    /// For a slot that has only a high watermark left to report. Otherwise every request would read all of those.
+    func enqueueLater(_ slot: Int) {
+        if entries[slot]!.isDeferred { return }
+        entries[slot]!.isDeferred = true
+        deferred.append(slot)
+    }
+
+    func enqueueDeferred(ifDueAt now: Instant) {
+        guard now >= deferredUntil, !deferred.isEmpty else { return }
+        deferredUntil = now.adding(milliseconds: Self.deferralMs)
+        for slot in deferred where entries[slot] != nil {
+            entries[slot]!.isDeferred = false
+            enqueue(slot)
+        }
+        deferred.removeAll(keepingCapacity: true)
+    }
 
     /// With the next request.
     func reportAgain(_ slot: Int) { reports.append(slot) }

@@ -15,6 +15,7 @@ struct FollowerFetches {
     let loop: LoopEnvironment
     let reader: PartitionReader
     let writer: PartitionWriter
+    let servesFromFollowers: Bool
 
     /// Must run before the request reads anything, because it can advance the high watermark.
     func recordProgress(of follower: BrokerID, _ wait: FetchWait) {
@@ -54,6 +55,7 @@ struct FollowerFetches {
         let (set, throttle, now) = (wait.set, loop.broker.throttles.leader, loop.now)
         let throttledUntil = throttle.nextFree(after: now)
         var found = FetchFound()
+        set.enqueueDeferred(ifDueAt: now)
         for slot in set.takeQueue() {
             if found.byteCount >= wait.maxBytes {
                 set.enqueue(slot)
@@ -96,7 +98,7 @@ struct FollowerFetches {
             // DeleteRecords waits until the followers have the new log start offset.
             if entry.toldStartOffset >= 0, entry.toldStartOffset != read.startOffset {
                 found.isDue = true
-            } else if loop.broker.config.sendsConsumersToTheirRack {
+            } else if servesFromFollowers {
                 // Consumers at the follower wait for its high watermark. Otherwise the next response carries it.
                 let due = wait.set.toldAt.adding(milliseconds: Self.updateIntervalMs)
                 if loop.now >= due {
@@ -107,7 +109,14 @@ struct FollowerFetches {
             }
         }
         // The slot stays queued while a batch did not fit or records are uncommitted: no append may follow to wake it.
-        if hasChanged || min(entry.readOffset, read.highWatermark) < read.bound { wait.set.enqueue(slot) }
+        let isUncommitted = read.highWatermark < read.bound
+        if hasChanged || entry.readOffset < read.bound
+            || isUncommitted && servesFromFollowers
+        {
+            wait.set.enqueue(slot)
+        } else if isUncommitted {
+            wait.set.enqueueLater(slot)
+        }
         found.seen.append((slot, read.bound))
     }
 
