@@ -32,7 +32,8 @@ x-broker: &broker
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   healthcheck:
-    test: [CMD, needletail, topic, list, --bootstrap, "127.0.0.1:9092", --request-timeout, "3000"]
+    # Fails while the quorum has no leader.
+    test: [CMD, needletail, cluster, quorum, --bootstrap, "127.0.0.1:9092", --request-timeout, "3000"]
     interval: 5s
     timeout: 10s
     start_period: 60s
