@@ -1,17 +1,25 @@
 """Builds and unpacks the packages, and runs the brokers in them."""
 
+import fcntl
+import http.client
 import json
 import os
+import shutil
+import ssl
 import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
+
+import pytest
 
 from broker import READY, ROOT, Process, binary, eventually
 from isolation import Word, in_root, run
 
 BUILD = ROOT / "config/packaging/build"
 PATH = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+# The test machine's disk may be nearly full.
+LOW_DISK = {"KAFKA_LOG_DIR_MIN_FREE_BYTES": "1048576"}
 
 
 def build(output: Path, *arguments: str) -> Path:
@@ -22,6 +30,23 @@ def build(output: Path, *arguments: str) -> Path:
 def one(directory: Path, pattern: str) -> Path:
     [found] = directory.glob(pattern)
     return found
+
+
+def hosts_file(directory: Path, names: dict[str, str]) -> Path:
+    path = directory / "hosts"
+    path.write_text("".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **names}.items()))
+    return path
+
+
+def http_status(host: str, port: int, path: str, tls: ssl.SSLContext | None = None) -> int | None:
+    connection = http.client.HTTPSConnection(host, port, context=tls) if tls else http.client.HTTPConnection(host, port)
+    connection.timeout = 30
+    try:
+        with closing(connection):
+            connection.request("GET", path)
+            return connection.getresponse().status
+    except ConnectionError:
+        return None
 
 
 class Service(Process):
@@ -87,6 +112,7 @@ class Image:
         self._directory = process["cwd"]
         for name in ("etc/hosts", "dev/null"):
             (self.root / name).touch()
+        (self.root / "dev/fd").symlink_to("/proc/self/fd")
 
     def container(self, volumes: dict[str, Path], hosts: Path, user: str | None = None) -> list[str]:
         """A command prefix for a container with a read-only root, the given volumes and an /etc/hosts."""
@@ -99,3 +125,16 @@ class Image:
         """Like Docker, copies the owner and mode of the mount point in the image."""
         run("cp", "-a", f"{self.root}{target}", path)
         return path
+
+
+def unpacked_image(directories: pytest.TempPathFactory, name: str) -> Iterator[Image]:
+    """The body of a fixture. Both images are built once per test run, by the first worker that needs one."""
+    base = directories.getbasetemp()
+    shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
+    with open(shared / "archives.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not any(shared.glob("archives/*.oci.tar")):
+            build(shared / "archives", "image", "compat-image")
+    directory = directories.mktemp("image")
+    yield Image(one(shared, f"archives/{name}-[0-9]*.oci.tar"), directory)
+    shutil.rmtree(directory)

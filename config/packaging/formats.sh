@@ -66,13 +66,20 @@ Description: debug symbols for needletail
 TEXT
 }
 
+shared_libraries() { env -u LD_LIBRARY_PATH ldd "$@" | grep -o '[[:space:]]/[^ ]*'; }
+
+record_package() {  # TREE PACKAGE
+    dpkg-query -s "$2" >"$1/var/lib/dpkg/status.d/${2%:*}"
+    install -Dm644 {,"$1"}"/usr/share/doc/${2%:*}/copyright"
+}
+
 # The binary, this machine's glibc and OpenSSL, and Mozilla's certificate authorities. There is no shell.
 stage_image() {  # TREE
     local tree=$1 file package
     install -D "$prefix/bin/needletail" "$tree/usr/bin/needletail"
     install -Dm644 "$prefix/share/doc/needletail/copyright" "$tree/usr/share/doc/needletail/copyright"
     # Old PKCS #12 key stores need the legacy provider, and glibc loads libgcc_s to unwind a thread.
-    for file in $(env -u LD_LIBRARY_PATH ldd "$binary" | grep -o '[[:space:]]/[^ ]*') \
+    for file in $(shared_libraries "$binary") \
         $(dpkg -L "libssl3:$architecture" "libgcc-s1:$architecture" | grep -E '/(legacy\.so|libgcc_s\.so\.1)$'); do
         install -D "$file" "$tree$file"
     done
@@ -89,36 +96,45 @@ stage_image() {  # TREE
     # Vulnerability scanners read these.
     install -m644 /etc/os-release /etc/debian_version "$tree/etc/"
     for package in {libc6,libssl3,libgcc-s1}:"$architecture" ca-certificates; do
-        dpkg-query -s "$package" >"$tree/var/lib/dpkg/status.d/${package%:*}"
-        install -Dm644 {,"$tree"}"/usr/share/doc/${package%:*}/copyright"
+        record_package "$tree" "$package"
     done
     cp -rL /usr/share/common-licenses "$tree/usr/share/"
 }
 
-make_image() {
-    local layout=$work/oci created
+# Group 0 may write too, for platforms that assign an arbitrary user id.
+append_writable() {  # LAYER TREE MODE PATH...
+    tar -r -f "$1" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --numeric-owner --owner=1000 --group=0 --mode="$3" -C "$2" "${@:4}"
+}
+
+make_layer() {  # LAYER TREE
+    archive -f "$1" -C "$2" .
+    # A new volume inherits the owner of its mount point, so the data directories of other Kafka images exist too.
+    local volumes=(./var/lib/kafka/data ./bitnami ./tmp/kraft-combined-logs ./tmp/kafka-logs)
+    mkdir -p "$work/volumes"
+    (cd "$work/volumes" && mkdir -p "${volumes[@]}" bitnami/kafka/data)
+    append_writable "$1" "$work/volumes" 770 "${volumes[@]}"
+}
+
+pack_image() {  # NAME LAYER UMOCI_OPTION...
+    local layout=$work/$1.oci created
     local image=$layout:latest
     created=$(date -ud "@$SOURCE_DATE_EPOCH" +%FT%TZ)
-    stage_image "$work/image"
-    archive -f "$work/layer.tar" -C "$work/image" .
-    # A new volume inherits the owner of its mount point, so the data directories of other Kafka images exist too.
-    # Group 0 may write, for platforms that assign an arbitrary user id.
-    local volumes=(./var/lib/kafka/data ./bitnami ./tmp/kraft-combined-logs ./tmp/kafka-logs)
-    mkdir "$work/volumes"
-    (cd "$work/volumes" && mkdir -p "${volumes[@]}" bitnami/kafka/data)
-    tar -r -f "$work/layer.tar" --mtime="@$SOURCE_DATE_EPOCH" --numeric-owner --owner=1000 --group=0 --mode=770 \
-        -C "$work/volumes" "${volumes[@]}"
-
     umoci init --layout "$layout"
     umoci new --image "$image"
-    umoci raw add-layer --image "$image" --history.created "$created" --history.created_by config/packaging/build "$work/layer.tar"
+    umoci raw add-layer --image "$image" --history.created "$created" --history.created_by config/packaging/build "$2"
     umoci config --image "$image" --no-history --created "$created" --os linux --architecture "$architecture" \
-        --config.user 1000:1000 --config.env PATH=/usr/bin --config.workingdir /var/lib/kafka/data \
-        --config.entrypoint needletail --config.cmd start --config.cmd --env --config.stopsignal SIGTERM \
+        --config.user 1000:1000 --config.stopsignal SIGTERM "${@:3}" \
         --config.volume /var/lib/kafka/data --config.exposedports 9092/tcp \
         --config.label org.opencontainers.image.title=Needletail \
         --config.label "org.opencontainers.image.version=$version" --config.label "org.opencontainers.image.revision=$commit"
     umoci gc --layout "$layout"
-    python3 "$here/name_image.py" "$layout" needletail latest
-    (cd "$layout" && archive --mode=u=rwX,go=rX -- *) >"$finished/needletail-$version-$architecture.oci.tar"
+    python3 "$here/name_image.py" "$layout" "$1" latest
+    (cd "$layout" && archive --mode=u=rwX,go=rX -- *) >"$finished/$1-$version-$architecture.oci.tar"
+}
+
+make_image() {
+    stage_image "$work/image"
+    make_layer "$work/image.tar" "$work/image"
+    pack_image needletail "$work/image.tar" --config.env PATH=/usr/bin --config.workingdir /var/lib/kafka/data \
+        --config.entrypoint needletail --config.cmd start --config.cmd --env
 }

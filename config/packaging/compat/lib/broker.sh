@@ -1,0 +1,30 @@
+# shellcheck shell=bash
+# Starts the broker for the launch scripts.
+
+# The Apache and Confluent images write these files from the variables. Here they are empty, and --env takes their place.
+is_generated() { [[ $1 -ef /etc/kafka/kafka.properties || $1 -ef /opt/kafka/config/server.properties ]]; }
+
+choose_source() {  # FILE: sets $config_source to the arguments that select this configuration.
+    config_source=("$1")
+    if is_generated "$1"; then
+        # Naming an empty file would hide the one in /mnt/shared/config.
+        [ -s "$1" ] || config_source=()
+        config_source+=(--env)
+    fi
+}
+
+# Follows the ready line with the lines of Kafka's log that Testcontainers and wait scripts look for.
+announce() {
+    local line
+    trap '' INT TERM
+    while IFS= read -r line; do
+        printf '%s\n' "$line"
+        [[ $line =~ ^needletail\ ready\ (id=[0-9]+) ]] || continue
+        echo "[BrokerLifecycleManager ${BASH_REMATCH[1]}] Transitioning from RECOVERY to RUNNING."
+        echo "[KafkaServer ${BASH_REMATCH[1]}] started (kafka.server.KafkaServer)"
+        echo "[KafkaRaftServer ${BASH_REMATCH[1]/id/nodeId}] Kafka Server started (kafka.server.KafkaRaftServer)"
+    done
+}
+
+# The broker replaces the shell, so that it receives the container's signals.
+start_broker() { exec needletail start "$@" > >(announce); }
