@@ -4,7 +4,6 @@ No orchestrator is involved. Each broker runs in the image's read-only file syst
 arguments, environment and volumes, in a network namespace of its own. /etc/hosts stands in for DNS.
 """
 
-import http.client
 import json
 import re
 import shutil
@@ -21,18 +20,16 @@ import netns
 import port_forwarder
 from broker import ROOT, eventually, needletail
 from isolation import needs_namespaces, private_network, run
-from packages import Image, Service, build, one, running
+from packages import LOW_DISK, Service, hosts_file, http_status, running, unpacked_image
+from stateful_set import StatefulSet
 
 pytestmark = needs_namespaces
-# The test machine's disk may be nearly full.
-LOW_DISK = {"KAFKA_LOG_DIR_MIN_FREE_BYTES": "1048576"}
+MANIFEST = ROOT / "config/kubernetes.yaml"
 
 
 @pytest.fixture(scope="module")
 def image(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("image")
-    yield Image(one(build(directory, "image"), "*.oci.tar"), directory)
-    shutil.rmtree(directory)
+    yield from unpacked_image(tmp_path_factory, "needletail")
 
 
 @pytest.fixture(autouse=True)
@@ -45,21 +42,6 @@ def network():
 def hosts():
     with closing(netns.Hosts(3)) as made:
         yield made
-
-
-def hosts_file(directory, names):
-    path = directory / "hosts"
-    path.write_text("".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **names}.items()))
-    return path
-
-
-def http_status(host, port, path):
-    try:
-        with closing(http.client.HTTPConnection(host, port, timeout=30)) as connection:
-            connection.request("GET", path)
-            return connection.getresponse().status
-    except ConnectionError:
-        return None
 
 
 def test_the_image_has_a_name_certificate_authorities_and_notices(image):
@@ -137,50 +119,19 @@ def test_the_compose_file_runs_a_cluster_for_the_host_and_for_containers(image, 
                     *prefixes[0], image.entrypoint, "consume", "t", "-b", "broker-2:9092", env=image.environment
                 )
                 assert sorted(consumed.split()) == ["0", "1", "2"]
+                for service in services[1:]:
+                    service.pause()
+                eventually(lambda: not is_healthy(0), 30, what="a failed health check without a quorum")
+                for service in services[1:]:
+                    service.resume()
+                eventually(lambda: is_healthy(0), 60)
         finally:
             forwarder.kill()
     assert all((tmp_path / name / "t-0").is_dir() for name in compose["volumes"])
 
 
-class StatefulSet:
-    """What the kubelet would make of each pod of config/kubernetes.yaml."""
-
-    def __init__(self):
-        self.documents = list(yaml.safe_load_all((ROOT / "config/kubernetes.yaml").read_text()))
-        [found] = [document for document in self.documents if document["kind"] == "StatefulSet"]
-        self.name, self.spec = found["metadata"]["name"], found["spec"]
-        self.pod = self.spec["template"]["spec"]
-        [self.container] = self.pod["containers"]
-        self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
-
-    def host(self, ordinal):
-        return f"{self.name}-{ordinal}.{self.spec['serviceName']}.shop.svc.cluster.local"
-
-    def environment(self, ordinal):
-        fields = {"metadata.namespace": "shop", "metadata.labels['apps.kubernetes.io/pod-index']": str(ordinal)}
-        found = {}
-        for variable in self.container["env"]:
-            match variable:
-                case {"value": value}:
-                    value = re.sub(r"\$\((\w+)\)", lambda reference: found[reference[1]], value)
-                case {"valueFrom": {"fieldRef": {"fieldPath": path}}}:
-                    value = fields[path]
-                case _:
-                    assert variable["valueFrom"] == {"configMapKeyRef": {"name": "needletail", "key": "cluster-id"}}
-                    value = "MkU3OEVBNTcwNTJENDM2Qg"
-            found[variable["name"]] = value
-        return found
-
-    def probe(self, kind, address):
-        probe = self.container[kind]
-        if "httpGet" in probe:
-            return http_status(address, self.ports[probe["httpGet"]["port"]], probe["httpGet"]["path"]) == 200
-        with socket.socket() as connection:
-            return connection.connect_ex((address, self.ports[probe["tcpSocket"]["port"]])) == 0
-
-
 def test_the_services_select_the_pods_and_let_voters_find_each_other():
-    manifest = StatefulSet()
+    manifest = StatefulSet(MANIFEST.read_text())
     labels = manifest.spec["template"]["metadata"]["labels"]
     for document in manifest.documents:
         selector = document["spec"]["selector"]
@@ -194,21 +145,9 @@ def test_the_services_select_the_pods_and_let_voters_find_each_other():
 
 
 def test_the_stateful_set_starts_passes_its_probes_and_rolls(image, hosts, tmp_path):
-    manifest = StatefulSet()
+    manifest = StatefulSet(MANIFEST.read_text())
     ordinals = range(manifest.spec["replicas"])
-    names = hosts_file(tmp_path, {manifest.host(n): hosts.addresses[n] for n in ordinals})
-    security = manifest.pod["securityContext"]
-    [mount] = manifest.container["volumeMounts"]
-    assert [claim["metadata"]["name"] for claim in manifest.spec["volumeClaimTemplates"]] == [mount["name"]]
-    pods, prefixes = [], []
-    for n in ordinals:
-        # A new ext4 volume, after the kubelet has applied fsGroup.
-        volume = tmp_path / f"volume-{n}"
-        run("install", "-d", "-m", "2775", "-g", str(security["fsGroup"]), volume, volume / "lost+found")
-        container = image.container({mount["mountPath"]: volume}, names, "{runAsUser}:{runAsGroup}".format(**security))
-        prefixes.append([shutil.which("ip"), *hosts.prefixes[n][1:], *container])
-        command = [*prefixes[n], image.entrypoint, *manifest.container["args"]]
-        pods.append(Service(tmp_path / f"pod-{n}", command, image.environment | manifest.environment(n) | LOW_DISK))
+    pods, prefixes = manifest.pods(image, hosts, tmp_path)
 
     def wait_for_probes(n):
         for kind in ("startupProbe", "livenessProbe", "readinessProbe"):

@@ -1,0 +1,54 @@
+{{/* The container's `env`. A variable can refer only to earlier ones. */}}
+{{- define "needletail.environment" -}}
+- name: CLUSTER_ID
+{{- if .Values.clusterId }}
+  value: {{ quote .Values.clusterId }}
+{{- else }}
+  valueFrom:
+    configMapKeyRef: {name: {{ .Release.Name }}, key: cluster-id}
+{{- end }}
+- name: KAFKA_NODE_ID
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+- name: POD_NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+- name: DOMAIN
+  value: {{ .Release.Name }}-brokers.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
+- name: BROKER_HOST
+  value: {{ .Release.Name }}-$(KAFKA_NODE_ID).$(DOMAIN)
+
+{{- if .Values.zones.enabled }}
+- name: ZONE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.labels['topology.kubernetes.io/zone']
+{{- end }}
+
+{{- range $ordinal, $address := .Values.external.addresses }}
+- name: EXTERNAL_ADDRESS_{{ $ordinal }}
+  value: {{ quote $address }}
+{{- end }}
+
+{{- with $secret := .Values.sasl.secret }}
+{{- range $variable, $user := dict "INTER_BROKER_USER" "broker" "CONTROLLER_USER" "broker" "CLIENT_USERS" "admin" }}
+- name: KAFKA_{{ $variable }}
+  value: {{ $user }}
+- name: KAFKA_{{ replace "USER" "PASSWORD" $variable }}
+  valueFrom:
+    secretKeyRef: {name: {{ quote $secret }}, key: {{ $user }}-password}
+{{- end }}
+{{- end }}
+
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+
+{{- range $name, $value := mergeOverwrite (include "needletail.properties" . | fromYaml) .Values.config }}
+- name: KAFKA_{{ $name | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
+  {{- /* Without toJson, 604800000 would become 6.048e+08. The broker reads a backslash as an escape. */}}
+  value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "\\" "\\\\" | quote }}
+{{- end }}
+{{- end }}

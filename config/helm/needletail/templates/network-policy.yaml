@@ -1,0 +1,29 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- $peers := dict "9092" .Values.networkPolicy.clients "8080" .Values.networkPolicy.http }}
+{{- if .Values.external.addresses }}
+  {{- $_ := set $peers "9094" .Values.networkPolicy.external }}
+{{- end }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  podSelector:
+    matchLabels:
+      {{ include "needletail.selector" . }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              {{ include "needletail.selector" . }}
+    {{- range $port, $from := $peers }}
+    {{- /* A rule with an empty `from` would admit everyone. */}}
+    {{- if $from }}
+    - ports:
+        - port: {{ $port }}
+      from:
+        {{- toYaml $from | nindent 8 }}
+    {{- end }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,89 @@
+# See docs/kubernetes.md. Resources are named after the release.
+
+image: localhost/needletail:latest
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# From `needletail format --random-uuid`. If empty, the key cluster-id of the ConfigMap with the release's name.
+clusterId: ""
+clusterDomain: cluster.local
+
+replicas: 3
+# The first pods form the quorum. Never change this after the installation.
+voters: 3
+
+# Broker properties, such as `num.partitions: 6`. They replace the chart's own.
+config: {}
+# More environment variables, in the format of a container's `env`.
+extraEnv: []
+
+# Kubernetes does not allow changing these after the installation.
+storage:
+  size: 20Gi
+  className: ""
+
+resources:
+  requests: {cpu: "1", memory: 2Gi}
+  limits: {memory: 2Gi}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+
+tls:
+  # Naming a Secret enables TLS on every port.
+  secret: ""
+  # The Secret's entry with the private key and the certificate, in PEM.
+  keystoreKey: tls-combined.pem
+  caKey: ca.crt
+  # Whether Kafka clients need a certificate: none, requested or required.
+  clientAuth: none
+
+sasl:
+  # Naming a Secret enables SCRAM-SHA-512 and ACLs. Its entries broker-password and admin-password create two super
+  # users at the first start. The admin's password must not contain commas, semicolons or white space.
+  secret: ""
+
+external:
+  # One host:port for each broker, as clients outside Kubernetes reach it. Each gets a Service with that port.
+  addresses: []
+  # LoadBalancer or NodePort.
+  type: LoadBalancer
+  annotations: {}
+  # Allows an external listener without TLS or without authentication.
+  allowInsecure: false
+
+zones:
+  # Spreads the pods over zones, and sets broker.rack to the pod's label topology.kubernetes.io/zone.
+  enabled: false
+
+disruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+
+networkPolicy:
+  enabled: false
+  # NetworkPolicy peers for each port. An empty list admits only the brokers.
+  clients: [{podSelector: {}}]
+  http: [{podSelector: {}}]
+  external: [{ipBlock: {cidr: 0.0.0.0/0}}, {ipBlock: {cidr: "::/0"}}]
+
+metrics:
+  # Adds the prometheus.io/* annotations to the pods.
+  annotations: false
+  # Serves /metrics, which names topics, without a login although SASL is on.
+  allowAnonymous: false
+  # For the Prometheus Operator.
+  podMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+    # A Secret with the `username` and `password` of a user who may describe the cluster.
+    secret: ""
