@@ -22,10 +22,17 @@ package struct QuorumConfig {
         version = lines.last.flatMap { Int64($0.dropFirst("version=".count), radix: 16) } ?? 0
     }
 
+    /// ZooKeeper's format needs an election port, which must differ from the quorum port. There is no client address,
+    /// because Curator would replace its connection string with it.
+    static func line(_ voter: Voter) -> String {
+        "server.\(voter.key.id)=\(hostAndPort(voter.host, voter.port)):0:participant"
+    }
+
+    /// A sole voter without a controller listener has no line, like a standalone ZooKeeper.
     @_optimize(none)
     static func text(_ voters: VoterSet, _ observers: [ServerLine], zxid: Int64) -> String {
-        let members = voters.voters.map { "server.\($0.key.id)=\(hostAndPort($0.host, $0.port)):participant" }
-        let others = observers.filter { voters.voter($0.id) == nil }.map(\.text)
+        let members = voters.voters.filter { $0.port != 0 }.map(line)
+        let others = observers.filter { voters.voter($0.id) == nil }.flatMap(\.configLines)
         return (members + others + ["version=" + String(zxid, radix: 16)]).joined(separator: "\n")
     }
 }

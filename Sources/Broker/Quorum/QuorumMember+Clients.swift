@@ -63,7 +63,7 @@ extension QuorumMember {
         let others = replica.raft.replicas.filter { $0.key != replica.me }
         return QuorumFigures(
             isLeader: replica.raft.role == .leader, isVoter: replica.voters.contains(replica.me),
-            voters: replica.voters.voters.map { "server.\($0.key.id)=\(hostAndPort($0.host, $0.port)):participant" },
+            voters: replica.voters.voters.map(QuorumConfig.line),
             followers: others.filter(\.isVoter).count, observers: others.filter { !$0.isVoter }.count,
             directory: replica.log.disk.name, logBytes: replica.log.sizeBytes, snapshotBytes: replica.snapshots.newestBytes)
     }

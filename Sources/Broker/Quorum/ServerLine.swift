@@ -31,6 +31,10 @@ package struct ServerLine: Equatable {
             "server.\(id)=\(server.host):\(port):\(election):\(role);\(client.host.isEmpty ? "0.0.0.0" : client.host):\(clientPort)"
     }
 
+    /// An observer in `/zookeeper/config`. Curator would connect only to members with a client address, so the full line
+    /// is a comment. Every release reads the observer back from that comment.
+    var configLines: [String] { [String(text.prefix { $0 != ";" }), "#" + text] }
+
     package static func brokerID(_ text: Substring) throws(CoordinationError) -> BrokerID {
         guard let number = Int64(text) else { throw .marshallingError }
         guard let id = Int32(exactly: number), id >= 0 else { throw .badArguments }

@@ -61,13 +61,13 @@ struct ReconfigTests {
         #expect(try client.replies().last?.code == .ok)
     }
 
-    @Test func `observers join and leave, and are told of behind the voters`() throws {
+    @Test func `observers join and leave, and their client addresses are only in comments`() throws {
         let client = try superuser(try harness())
-        let voter: Substring = "server.1=:0:participant"
+        let four: [Substring] = ["server.4=[::1]:1:2:observer", "#server.4=[::1]:1:2:observer;k:3"]
         let joining = ReconfigRequest(joining: "server.5=h:1:2:observer;3,server.4=[::1]:1:2:observer;k:3")
         #expect(
-            try config(client, joining) == [voter, "server.4=[::1]:1:2:observer;k:3", "server.5=h:1:2:observer;0.0.0.0:3"])
-        #expect(try config(client, ReconfigRequest(leaving: "5")) == [voter, "server.4=[::1]:1:2:observer;k:3"])
+            try config(client, joining) == four + ["server.5=h:1:2:observer", "#server.5=h:1:2:observer;0.0.0.0:3"])
+        #expect(try config(client, ReconfigRequest(leaving: "5")) == four)
         #expect(try config(client, ReconfigRequest()).count == 2)
     }
 
