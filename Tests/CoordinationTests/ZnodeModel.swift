@@ -101,6 +101,7 @@ struct ZnodeModel {
             if sessions.removeValue(forKey: id) == nil { throw .sessionExpired }
             for path in nodes.filter({ $0.value.owner == id }).keys { remove(path, zxid) }
             return .sessionClosed
+        case .importStep: throw .unimplemented
         case .deleteContainer(let path):
             guard isPath(path), path != "/" else { throw .badArguments }
             guard let node = nodes[path] else { throw .noNode }

@@ -140,6 +140,7 @@ def test_random_sasl_tokens_never_authenticate(required):
 
 
 READS = [
+    (20002, i32(0)),  # begins an export
     ("getData", text("/brokers/ids/1") + flag(False)),
     ("exists", text("/controller") + flag(True)),
     ("getChildren", text("/brokers/ids") + flag(False)),
@@ -150,6 +151,7 @@ READS = [
     ("multiRead", multi_body([(OPS["getData"], text("/cluster/id") + flag(False))])),
 ]
 WRITES = [
+    (20001, text(b"\x01")),  # begins an import
     ("delete", text("/controller") + i32(-1)),
     ("delete", text("/brokers/ids/1") + i32(-1)),
     ("create", create_body("/brokers/ids/9")),

@@ -64,6 +64,8 @@ enum FrameText {
         case .auth(let request):
             "type=\(request.type) scheme=\(quoted(request.scheme)) auth=\(of(request.auth))"
         case .setWatches(let request): of(request)
+        case .importZnodes(let step): "step=\(of(step))"
+        case .exportZnodes(let page): "page=\(page)"
         case .sasl(let token): "token=\(of(token))"
         }
     }

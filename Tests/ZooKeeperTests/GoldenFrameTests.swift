@@ -21,7 +21,7 @@ struct GoldenFrameTests {
         }
         #expect(frames.count == 203)
         let requested = Set(frames.filter { $0.kind == .request }.compactMap(\.opCode))
-        let missing = OpCode.allCases.filter { !requested.contains($0.rawValue) && $0 != .deleteContainer }
+        let missing = OpCode.allCases.filter { !requested.contains($0.rawValue) && ![.deleteContainer, .importZnodes, .exportZnodes].contains($0) }
         #expect(missing == [])
     }
 

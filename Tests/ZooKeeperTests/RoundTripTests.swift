@@ -90,6 +90,8 @@ private struct RandomFrames {
                 (0..<number(0..<6)).map { _ in number(0..<2) == 0 ? .getData(read()) : .getChildren(read()) })
         case .auth: .auth(AuthRequest(scheme: text(), auth: bytes() ?? []))
         case .setWatches, .setWatches2: .setWatches(setWatches(opCode))
+        case .importZnodes: .importZnodes(step: bytes())
+        case .exportZnodes: .exportZnodes(page: 3)
         case .sasl: .sasl(token: bytes())
         case .getEphemerals: .getEphemerals(prefix: text())
         case .getAllChildrenNumber: .getAllChildrenNumber(path: text())
@@ -117,7 +119,8 @@ private struct RandomFrames {
         case .multi, .multiRead: .results((0..<number(0..<9)).map { _ in result() })
         case .addWatch: .watchAdded
         case .whoAmI: .identities(texts().map { ClientIdentity(scheme: "s", user: $0) })
-        case .sasl: .token(bytes())
+        case .importZnodes: .done
+        case .sasl, .exportZnodes: .token(bytes())
         }
     }
 

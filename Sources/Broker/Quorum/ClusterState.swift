@@ -11,7 +11,7 @@ package import Vocabulary
 package final class ClusterState {
     package var coordination: Coordination
     var metadata: Controller
-    /// All below is applied. The zxid of what was applied last is the same number.
+    /// All below is applied.
     package private(set) var applied: Offset
     /// When the last of it was decided.
     private(set) var timestamp: Timestamp = 0
@@ -29,6 +29,12 @@ package final class ClusterState {
             image: snapshot?.image ?? ClusterImage(), seed: seed, broker: broker, staticProperties: staticProperties)
     }
 
+    /// The zxid of the entry that was applied last.
+    package var zxid: Int64 { zxid(before: applied) }
+    package var supportsImport: Bool { metadata.committed.metadataVersion >= .znodeImport }
+
+    package func zxid(before end: Offset) -> Int64 { end.value + coordination.zxidShift }
+
     /// - Returns: what it changed in the znode tree.
     func apply(_ logged: LoggedEntry) -> [ZnodeChange] {
         invariant(logged.offset == applied, "applying entry \(logged.offset), expected entry \(applied)")
@@ -39,7 +45,8 @@ package final class ClusterState {
         if !transaction.metadata.isEmpty, metadata.image.lastOffset < logged.offset {
             metadata.replay(transaction.metadata, at: logged.offset)
         }
-        return transaction.coordination.map { coordination.replay($0, zxid: applied.value, at: logged.timestamp) } ?? []
+        let zxid = zxid
+        return transaction.coordination.map { coordination.replay($0, zxid: zxid, at: logged.timestamp) } ?? []
     }
 
     /// A snapshot takes the place of all that was known.

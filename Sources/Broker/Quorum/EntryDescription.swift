@@ -32,6 +32,9 @@ package enum EntryDescription {
             ["sessionCreated(\(hex(session.id)) timeoutMs=\(session.timeoutMs))"]
         case .sessionMoved(let id, let broker, _): ["sessionMoved(\(hex(id)) to broker \(broker))"]
         case .sessionClosed(let id): ["sessionClosed(\(hex(id)))"]
+        case .importStep(.begin, let session): ["znodeImportBegun(\(hex(session)))"]
+        case .importStep(.stage(let nodes, _), _): ["znodesStaged(\(nodes.count) znodes)"]
+        case .importStep(.publish(_, let zxid), _): ["znodeImportPublished(zxid at least \(hex(zxid)))"]
         case .writes(let writes):
             writes.map { write in
                 switch write {

@@ -7,7 +7,8 @@ import Vocabulary
 
 /// The brokers, as the leader sees them: who is let in, and the znodes in which they and the cluster show.
 extension Office {
-    /// Lets a broker in: its session, its znode and its registration, in one batch. The broker epoch is the znode's czxid.
+    /// Lets a broker in: its session, its znode and its registration, in one batch. The broker epoch is the znode's czxid,
+    /// without the shift of imports: `StorageGuard` compares it with offsets.
     @_optimize(none)
     func letIn(_ ask: JoinAsk, for asker: Asker) {
         var new = ask.broker
@@ -30,7 +31,7 @@ extension Office {
             makeParents(of: path)
             // A client may have made one of that name.
             if let deletion = delete(path) { propose(deletion) }
-            new.epoch = nextZxid
+            new.epoch = nextOffset.value + 1
             let decision = try state.metadata.decide(.registerBroker(new), at: turn.now.timestamp)
             let znode = create(path, BrokerZnodes.registration(new, at: turn.now.timestamp), owner: session)
             propose(facts: decision.records, with: znode)

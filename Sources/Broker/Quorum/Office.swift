@@ -251,8 +251,8 @@ final class Office {
 
     /// The offset that the next entry proposed gets.
     var nextOffset: Offset { replica.endOffset + Int64(proposals.count) }
-    /// The next entry's zxid: its offset and one, since 0 stands for none.
-    var nextZxid: Int64 { nextOffset.value + 1 }
+    /// The next entry's zxid: its offset and one, since 0 stands for none, plus what imports have skipped.
+    var nextZxid: Int64 { nextOffset.value + 1 + state.coordination.decidedZxidShift }
 
     /// What is proposed from here on need not be committed together with what was before.
     func beginCommand() { proposals.beginCommand() }

@@ -344,9 +344,10 @@ package final class QuorumMember {
             switch transaction.coordination {
             case .sessionClosed(let id): sessionEnded(id)
             case .sessionMoved(let id, let broker, _): forClients.append(.sessionMoved(id, to: broker))
-            case .writes, .sessionCreated, nil: break
+            case .importStep(.publish, let session): forClients.append(.imported(by: session))
+            case .writes, .sessionCreated, .importStep, nil: break
             }
-            if !changes.isEmpty { forClients.append(.changed(changes, zxid: state.applied.value)) }
+            if !changes.isEmpty { forClients.append(.changed(changes, zxid: state.zxid)) }
         }
         if !facts.isEmpty {
             state.metadata.committed(upTo: Offset(state.applied.value - 1))
@@ -404,6 +405,8 @@ package final class QuorumMember {
 package enum ClientNews {
     /// To be told to who watches, before any answer that shows it.
     case changed([ZnodeChange], zxid: Int64)
+    /// Znodes appeared without watch events.
+    case imported(by: Int64)
     case sessionEnded(Int64)
     case sessionMoved(Int64, to: BrokerID)
     case answered(connection: UInt64, request: UInt64, PeerAnswer)

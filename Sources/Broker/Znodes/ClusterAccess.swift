@@ -50,6 +50,8 @@ final class ClusterAccess {
 
     func admits(_ request: ZooKeeperRequest, from client: ZooKeeperConnection) -> Bool {
         guard authorizer != nil else { return true }
+        if case .importZnodes = request { return admits(.alter, "\(request.opCode)", from: client) }
+        if case .exportZnodes = request { return admits(.describe, "\(request.opCode)", from: client) }
         let (read, written) = Self.paths(of: request)
         if let path = written.first(where: Self.isOfCluster) {
             return admits(.alter, "\(request.opCode) \(path)", from: client)
@@ -112,6 +114,7 @@ final class ClusterAccess {
         case .getACL(let path), .getAllChildrenNumber(let path): ([path], [])
         case .check(let request): ([request.path], [])
         case .multiRead(let operations): (operations.map(path), [])
+        case .importZnodes, .exportZnodes: ([], [])
         // Watch events are filtered when they fire.
         case .addWatch, .setWatches, .checkWatches, .removeWatches: ([], [])
         case .sync, .ping, .auth, .sasl, .whoAmI, .getEphemerals, .closeSession, .deleteContainer: ([], [])

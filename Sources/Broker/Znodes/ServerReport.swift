@@ -118,7 +118,7 @@ struct ServerReport {
             Sent: \(clients.statistics.sent)
             Connections: \(clients.byConnection.count)
             Outstanding: \(clients.outstanding)
-            Zxid: \(hex(state.applied.value))
+            Zxid: \(hex(state.zxid))
             Mode: \(mode)
             Node count: \(state.coordination.tree.count)
 

@@ -13,7 +13,7 @@ extension ZnodeServer {
         } catch {
             answer = .failure(ResultCode(error))
         }
-        reply(client, xid: xid, answer, zxid: quorum.state.applied.value)
+        reply(client, xid: xid, answer, zxid: quorum.state.zxid)
     }
 
     private func answer(
@@ -42,13 +42,14 @@ extension ZnodeServer {
         case .getAllChildrenNumber(let path):
             return .count(try quorum.state.coordination.descendantCount(path, for: client.identities))
         case .multiRead(let operations): return .results(results(of: operations, client))
+        case .exportZnodes(let page): return .token(try exports.page(page, for: client, of: quorum.state))
         case .whoAmI: return .identities(client.identities.map(Self.shown))
         case .checkWatches(let request): return try checkWatches(request, client, removes: false)
         case .removeWatches(let request): return try checkWatches(request, client, removes: true)
         case .addWatch(let request): return try addWatch(request, client)
         case .setWatches(let request): return setWatches(request, client)
         case .create, .delete, .setData, .setACL, .sync, .ping, .check, .multi, .reconfig, .deleteContainer, .auth,
-            .sasl, .closeSession:
+            .sasl, .closeSession, .importZnodes:
             invariantFailed("\(request.opCode) is not a read operation")
         }
     }

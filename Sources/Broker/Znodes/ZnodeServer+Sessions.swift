@@ -11,9 +11,9 @@ import ZooKeeper
 extension ZnodeServer {
     func greet(_ client: ZooKeeperConnection, _ request: ConnectRequest) {
         // It has seen what is not here yet: another broker serves it without going back in time.
-        guard request.lastZxidSeen <= quorum.state.applied.value else {
+        guard request.lastZxidSeen <= quorum.state.zxid else {
             return drop(
-                client, "the client has seen zxid \(request.lastZxidSeen), but this broker has only applied \(quorum.state.applied.value)")
+                client, "the client has seen zxid \(request.lastZxidSeen), but this broker has only applied \(quorum.state.zxid)")
         }
         client.seenZxid = max(0, request.lastZxidSeen)
         guard

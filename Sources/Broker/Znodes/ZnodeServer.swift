@@ -17,6 +17,7 @@ package final class ZnodeServer {
     var clients: ZnodeClients
     /// What they watch, by their sessions.
     var watches = WatchTable()
+    var exports = OpenExports()
     let started: Timestamp
     /// Since when no leader is known.
     var leaderlessSince: Instant?
@@ -45,6 +46,7 @@ package final class ZnodeServer {
 
     package func closed(_ connection: BrokerConnection) {
         guard let client = clients.remove(connection.id) else { return }
+        exports.end(of: client)
         if clients.forget(client) { watches.removeAll(of: client.session) }
         resumeReading()
     }
@@ -63,6 +65,7 @@ package final class ZnodeServer {
         case .sessionEnded(let id): sessionEnded(id)
         case .sessionMoved(let id, let broker): sessionMoved(id, to: broker)
         case .answered(let connection, let request, let answer): answered(connection, request, answer)
+        case .imported(let session): imported(by: session)
         case .dropAll(let why): dropAll(why)
         }
     }
@@ -154,6 +157,8 @@ package final class ZnodeServer {
         case .sasl, .deleteContainer:
             reply(client, xid: xid, .failure(.unimplemented))
             return finish(client)
+        case .importZnodes where !quorum.state.supportsImport:
+            return take(request, xid: xid, isAsked: false, client, reply: .failure(.unimplemented))
         case .sync: return askLeader(.readIndex, request, xid: xid, client)
         case .reconfig(let change): return reconfigure(change, request, xid: xid, client)
         case .multi(let operations) where operations.count > Self.operationsMax: return refuseMulti(xid, client)
@@ -217,17 +222,17 @@ package final class ZnodeServer {
         guard let slot = client[id] else { return }
         switch answer.outcome {
         case .coordination(let outcome):
-            client.answered(id, slot.request.reply(to: outcome), zxid: answer.index.value)
+            client.answered(id, slot.request.reply(to: outcome), zxid: quorum.state.zxid(before: answer.index))
         case .fresh:
             guard case .sync(let path) = slot.request else {
                 invariantFailed("unexpected sync response to \(slot.request)")
             }
-            client.answered(id, .path(path), zxid: answer.index.value)
+            client.answered(id, .path(path), zxid: quorum.state.zxid(before: answer.index))
         case .quorum(let reply):
             if reply == .done, let next = client.takeSecondQuestion(id) {
                 return quorum.ask(next, connection: connection, request: id)
             }
-            client.answered(id, reconfigured(reply), zxid: answer.index.value)
+            client.answered(id, reconfigured(reply), zxid: quorum.state.zxid(before: answer.index))
         case .notLeader:
             // Whether it came to pass nobody knows: to its client that is a lost connection.
             return drop(client, "the quorum leader was lost before it responded")
@@ -306,6 +311,14 @@ package final class ZnodeServer {
 
     private func dropAll(_ why: String) {
         for client in clients.all where !client.connection.isClosing { drop(client, why) }
+    }
+
+    /// Clients renew their watches when they reconnect, which fires those on imported znodes.
+    private func imported(by session: Int64) {
+        turn.log(.info, "Published imported znodes.", [("session.id", hex(session)), ("zxid", hex(quorum.state.zxid))])
+        for client in clients.all where client.session != session && !client.connection.isClosing {
+            drop(client, "znodes were imported")
+        }
     }
 
     // MARK: - Backpressure

@@ -72,10 +72,13 @@ extension ZooKeeperRequest {
             var list: [ZnodeOperation] = []
             for operation in operations { list.append(try operation.operation(allowsTTL: allowsTTL)) }
             return .multi(list, by: caller)
+        case .importZnodes(let bytes):
+            guard let step = try? ImportStep(decoding: bytes ?? []) else { throw .marshallingError }
+            return .importStep(step, by: caller)
         case .closeSession: return .closeSession(id: caller.session, broker: caller.broker)
         case .exists, .getData, .getACL, .getChildren, .getChildren2, .sync, .ping, .reconfig, .checkWatches,
             .removeWatches, .deleteContainer, .multiRead, .auth, .setWatches, .sasl, .getEphemerals,
-            .getAllChildrenNumber, .addWatch, .whoAmI:
+            .getAllChildrenNumber, .addWatch, .whoAmI, .exportZnodes:
             return nil
         }
     }

@@ -70,7 +70,7 @@ extension Chroot {
         case .deleteContainer(let path): return .deleteContainer(path: lowered(path))
         case .getEphemerals(let prefix): return .getEphemerals(prefix: lowered(prefix))
         case .getAllChildrenNumber(let path): return .getAllChildrenNumber(path: lowered(path))
-        case .ping, .reconfig, .auth, .setWatches, .sasl, .whoAmI, .closeSession: return request
+        case .ping, .reconfig, .auth, .setWatches, .sasl, .whoAmI, .closeSession, .importZnodes, .exportZnodes: return request
         }
     }
 

@@ -25,7 +25,7 @@ struct AccessControl: Sendable {
     /// A new list as it is kept: without repetitions, `auth` replaced by the caller's identities.
     ///
     /// More entries than anybody needs: a list is walked with each access to its node, and one request may have thousands of these.
-    private static let entriesMax = 100
+    static let entriesMax = 100
 
     /// - Throws: `invalidACL` for an empty list or one without end, an unknown scheme, an id its scheme does not know, and `auth` of a caller
     ///   who has shown nothing but his address.

@@ -29,6 +29,11 @@ package struct Coordination: Sendable {
     package private(set) var lastZxid: Int64
     /// Of the last decision to commit. What a refusal rests on is committed once this is.
     package private(set) var decidedZxid: Int64
+    /// How far imports have moved zxids ahead of the log: an entry's zxid is its offset plus 1 plus this.
+    package private(set) var zxidShift: Int64
+    private(set) var staged: StagedImport?
+    /// The import step that is decided and not replayed yet. There is at most one.
+    private(set) var pendingImport: (step: ImportStep, zxid: Int64)?
     package var config: CoordinationConfig
     var overlay = Overlay()
     private var lists = ACLCache()
@@ -38,8 +43,11 @@ package struct Coordination: Sendable {
     }
 
     init(
-        tree: ZnodeTree, sessions: TreeDictionary<Int64, Session>, lastZxid: Int64, config: CoordinationConfig
+        tree: ZnodeTree, sessions: TreeDictionary<Int64, Session>, lastZxid: Int64, config: CoordinationConfig,
+        zxidShift: Int64 = 0, staged: StagedImport? = nil
     ) {
+        self.zxidShift = zxidShift
+        self.staged = staged
         self.tree = tree
         self.sessions = sessions
         self.lastZxid = lastZxid
@@ -73,8 +81,13 @@ package struct Coordination: Sendable {
                     try moveSession(id, password, timeoutMs, broker, zxid)
                 case .closeSession(let id, let broker): try closeSession(id, from: broker, moment)
                 case .deleteContainer(let path): try deleteContainer(path, moment)
+                case .importStep(let step, let caller): try decideImport(step, by: caller, zxid: zxid)
                 }
             if case .commit = decision { decidedZxid = zxid }
+            if case .commit(.importStep(let step, _), _) = decision {
+                pendingImport = (step, zxid)
+                decidedZxid = step.raising(zxid)
+            }
             return decision
         } catch {
             return .refuse(error)
@@ -84,6 +97,7 @@ package struct Coordination: Sendable {
     /// Leadership is lost: what was decided and is not committed may never be.
     package mutating func resign() {
         overlay = Overlay()
+        pendingImport = nil
         decidedZxid = lastZxid
     }
 
@@ -102,6 +116,7 @@ package struct Coordination: Sendable {
         switch transaction {
         case .writes(let writes):
             for write in writes { replay(write, moment, &changes) }
+        case .importStep(let step, let session): replay(step, of: session, zxid: zxid)
         case .sessionCreated(let session):
             invariant(sessions[session.id] == nil, "session \(session.id) is created twice")
             sessions[session.id] = session
@@ -113,6 +128,7 @@ package struct Coordination: Sendable {
         case .sessionClosed(let id):
             invariant(sessions[id] != nil, "cannot close the unknown session \(id)")
             sessions[id] = nil
+            if staged?.session == id { staged = nil }
             if Canary.keepsEphemerals.isChosen { break }
             for key in (tree.ephemerals[id] ?? []).sorted() {
                 guard let path = ZnodePath(key.text) else { invariantFailed("invalid znode path \(key)") }
@@ -121,6 +137,24 @@ package struct Coordination: Sendable {
         }
         overlay.drop(upTo: zxid)
         return changes
+    }
+
+    private mutating func replay(_ step: ImportStep, of session: Int64, zxid: Int64) {
+        pendingImport = nil
+        switch step {
+        case .begin: staged = StagedImport(session: session)
+        case .stage(let nodes, let areExisting):
+            for var node in nodes {
+                node.acl = lists.shared(node.acl)
+                _ = staged?.add(node, isExisting: areExisting)
+            }
+        case .publish:
+            guard let complete = staged.take() else { invariantFailed("no import to publish at zxid \(zxid)") }
+            lastZxid = step.raising(zxid)
+            decidedZxid = max(decidedZxid, lastZxid)
+            zxidShift += lastZxid - zxid
+            tree.attach(complete, zxid: lastZxid)
+        }
     }
 
     private mutating func replay(_ write: ZnodeWrite, _ now: WriteMoment, _ changes: inout [ZnodeChange]) {

@@ -10,6 +10,7 @@ extension CoordinationCommand {
         case moveSession = 4
         case closeSession = 5
         case deleteContainer = 6
+        case importStep = 7
     }
 
     package func encode() -> [UInt8] {
@@ -34,6 +35,10 @@ extension CoordinationCommand {
             out.put(type: CommandType.closeSession)
             out.put(id)
             out.put(broker) { $0.put(zigzag: $1.value) }
+        case .importStep(let step, let caller):
+            out.put(type: CommandType.importStep)
+            caller.encode(to: &out)
+            step.encode(to: &out)
         case .deleteContainer(let path):
             out.put(type: CommandType.deleteContainer)
             out.put(path)
@@ -68,6 +73,9 @@ extension CoordinationCommand {
             self = .closeSession(
                 id: id,
                 broker: try input.optional { input throws(FieldError) in BrokerID(try input.zigzag32()) })
+        case .importStep:
+            let caller = try Caller(from: &input)
+            self = .importStep(try ImportStep(from: &input), by: caller)
         case .deleteContainer: self = .deleteContainer(path: try input.string())
         }
         try input.end()

@@ -13,6 +13,8 @@ package enum CoordinationCommand: Hashable, Sendable {
     case closeSession(id: Int64, broker: BrokerID?)
     /// A container or a node whose time to live is over, by the leader. Refused where it has come to use meanwhile.
     case deleteContainer(path: String)
+    /// From `metadata.version` 8 on.
+    case importStep(ImportStep, by: Caller)
 }
 
 /// On whose behalf a znode is written.

@@ -15,6 +15,7 @@ extension CoordinationTransaction {
         case sessionClosed = 4
         /// A single write, the most frequent: without a count.
         case write = 5
+        case importStep = 6
     }
 
     package func encode() -> [UInt8] {
@@ -35,6 +36,10 @@ extension CoordinationTransaction {
             out.put(id)
             out.put(zigzag: broker.value)
             out.put(zigzag: timeoutMs)
+        case .importStep(let step, let session):
+            out.put(type: TransactionType.importStep)
+            out.put(session)
+            step.encode(to: &out)
         case .sessionClosed(let id):
             out.put(type: TransactionType.sessionClosed)
             out.put(id)
@@ -55,6 +60,9 @@ extension CoordinationTransaction {
             self = .sessionMoved(
                 id: try input.integer(Int64.self), to: BrokerID(try input.zigzag32()),
                 timeoutMs: try input.zigzag32())
+        case .importStep:
+            let session = try input.integer(Int64.self)
+            self = .importStep(try ImportStep(from: &input), session: session)
         case .sessionClosed: self = .sessionClosed(id: try input.integer(Int64.self))
         }
         try input.end()

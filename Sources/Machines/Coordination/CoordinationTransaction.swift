@@ -11,6 +11,8 @@ package enum CoordinationTransaction: Hashable, Sendable {
     case sessionMoved(id: Int64, to: BrokerID, timeoutMs: Int32)
     /// Its ephemeral nodes go with it.
     case sessionClosed(id: Int64)
+    /// From `metadata.version` 8 on.
+    case importStep(ImportStep, session: Int64)
 }
 
 package enum ZnodeWrite: Hashable, Sendable {

@@ -40,14 +40,14 @@ extension Coordination {
     /// Nil when it is not there, or will be gone.
     func node(_ path: ZnodePath) -> DecidedNode? {
         if let node = overlay.node(path) { return DecidedNode(node) }
-        return tree.find(path).map { .committed($0) }
+        return (tree.find(path) ?? nodeBeingPublished(path)).map { .committed($0) }
     }
 
     /// The same, faster where its parent is at hand.
     func node(_ path: ZnodePath, in parent: DecidedNode) -> DecidedNode? {
         if let node = overlay.node(path) { return DecidedNode(node) }
         guard case .committed(let box) = parent, let name = path.names.last else {
-            return tree.find(path).map { .committed($0) }
+            return (tree.find(path) ?? nodeBeingPublished(path)).map { .committed($0) }
         }
         return box.node.children[name].map { .committed($0) }
     }

@@ -57,6 +57,14 @@ struct MortalNodes: Equatable, Sendable {
         }
     }
 
+    mutating func formUnion(_ other: MortalNodes) {
+        emptyContainers.formUnion(other.emptyContainers)
+        for slot in other.slots {
+            let (index, isThere) = find(slot.number << 12)
+            if isThere { slots[index].paths.formUnion(slot.paths) } else { slots.insert(slot, at: index) }
+        }
+    }
+
     /// Nodes that may have expired at `time`; some are up to four seconds early.
     func expiring(upTo time: Int64) -> some Sequence<ExactText> {
         slots.prefix { $0.number <= Self.slot(time) }.lazy.flatMap(\.paths)

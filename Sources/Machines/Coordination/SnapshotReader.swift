@@ -11,6 +11,8 @@ package struct SnapshotReader: Sendable {
     /// The node read last, its parent, and so on to the root, which is first: each not in its parent yet.
     private var open: [(name: ExactText, node: Znode)] = []
     private var nodeCount: UInt64 = 0
+    private var zxidShift: Int64 = 0
+    private var staged: StagedImport?
     private var whole: Coordination?
     /// Bytes before `rest`.
     private var position = 0
@@ -69,6 +71,12 @@ package struct SnapshotReader: Sendable {
             guard sessions.updateValue(session, forKey: session.id) == nil else {
                 throw malformed(input, "duplicate session")
             }
+        case .zxidShift: zxidShift = try input.zigzag64()
+        case .stagedImport: staged = StagedImport(session: try input.zigzag64())
+        case .stagedNode:
+            let isExisting = try input.boolean()
+            let node = try ArchivedZnode(from: &input)
+            guard staged?.add(node, isExisting: isExisting) == true else { throw malformed(input, "invalid staged znode") }
         case .end: whole = try readEnd(&input)
         }
         if !input.isAtEnd { throw malformed(input, "unexpected trailing bytes") }
@@ -123,7 +131,8 @@ package struct SnapshotReader: Sendable {
         for owner in tree.ephemerals.keys where self.sessions[owner] == nil {
             throw malformed(input, "ephemeral znode without a session")
         }
-        return Coordination(tree: tree, sessions: self.sessions, lastZxid: lastZxid, config: config)
+        return Coordination(
+            tree: tree, sessions: self.sessions, lastZxid: lastZxid, config: config, zxidShift: zxidShift, staged: staged)
     }
 
     private func malformed(_ input: FieldReader, _ why: String) -> FieldError {

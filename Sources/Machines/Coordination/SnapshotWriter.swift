@@ -9,6 +9,10 @@ enum SnapshotRecord: UInt64 {
     case node = 3
     case session = 4
     case end = 5
+    // From `metadata.version` 8 on, and only after an import has begun.
+    case zxidShift = 6
+    case stagedImport = 7
+    case stagedNode = 8
 }
 
 /// Writes a snapshot piece by piece, from a copy that does not change while the original goes on: on another thread too.
@@ -25,17 +29,23 @@ package struct SnapshotWriter: Sendable {
     /// Written, not handed out.
     private var out = FieldWriter()
     private var isAtEnd = false
+    private let staged: StagedImport?
+    private var stagedNodes: TreeWalk?
 
     package init(_ coordination: Coordination) {
         sessions = coordination.sessions.makeIterator()
         sessionCount = coordination.sessions.count
         nodeCount = coordination.tree.count
         root = coordination.tree.root.node
+        staged = coordination.staged
+        stagedNodes = coordination.staged?.tree.map(TreeWalk.init)
         var header = FieldWriter()
         header.put(type: SnapshotRecord.header)
         header.putVersion()
         header.put(zigzag: coordination.lastZxid)
         add(header)
+        if coordination.zxidShift != 0 { add(.zxidShift, coordination.zxidShift) }
+        if let staged { add(.stagedImport, staged.session) }
     }
 
     /// - Returns: the next bytes, `maxBytes` of them but for the last piece; nil when all have been handed out.
@@ -59,6 +69,10 @@ package struct SnapshotWriter: Sendable {
         if let (_, session) = sessions.next() {
             record.put(type: SnapshotRecord.session)
             record.put(session)
+        } else if let staged, let (path, node) = stagedNodes?.next() {
+            record.put(type: SnapshotRecord.stagedNode)
+            record.put(staged.isExisting(path))
+            ArchivedZnode(path, node).encode(to: &record)
         } else {
             record.put(type: SnapshotRecord.end)
             record.put(varint: UInt64(nodeCount))
@@ -98,6 +112,13 @@ package struct SnapshotWriter: Sendable {
         record.put(list)
         add(record)
         return number
+    }
+
+    private mutating func add(_ type: SnapshotRecord, _ value: Int64) {
+        var record = FieldWriter()
+        record.put(type: type)
+        record.put(zigzag: value)
+        add(record)
     }
 
     private mutating func add(_ record: FieldWriter) {

@@ -121,6 +121,34 @@ package struct ZnodeTree: Equatable, Sendable {
         }
     }
 
+    /// Adds a node that is not ephemeral, and leaves its parent's counters as they are.
+    mutating func insert(_ path: ZnodePath, _ node: Znode) {
+        guard let name = path.names.last else { invariantFailed("cannot insert the root znode") }
+        _ = changeParent(of: path) { parent in
+            let isNew = parent.adopt(node, named: name)
+            invariant(isNew, "cannot insert \(path): it already exists")
+            return node.usage
+        }
+        mortals.replace(nil, by: node.mortality, path)
+    }
+
+    /// Takes time for each subtree, not for each node in it.
+    mutating func attach(_ staged: StagedImport, zxid: Int64) {
+        for point in staged.attachments {
+            _ = change(point.path, upTo: point.path.names.count) { parent in
+                var growth = -parent.usage
+                (parent.head, parent.data) = point.merged(into: parent.head, data: parent.data, zxid: zxid)
+                for (name, subtree) in point.subtrees {
+                    let isNew = parent.adopt(subtree.node, named: name)
+                    invariant(isNew, "cannot import \(name) below \(point.path): it already exists")
+                }
+                growth += parent.usage
+                return growth
+            }
+        }
+        if let imported = staged.tree { mortals.formUnion(imported.mortals) }
+    }
+
     private mutating func changeParent(of path: ZnodePath, _ body: (inout Znode) -> ZnodeUsage) -> ACL {
         change(path, upTo: path.names.count - 1, body)
     }

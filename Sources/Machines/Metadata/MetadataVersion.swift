@@ -18,8 +18,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case shareGroups = 6
     /// Health reports, clock comparison and the demotion of sick nodes.
     case healthReports = 7
+    /// Znode imports, and zxids that are ahead of the log's offsets.
+    case znodeImport = 8
 
-    package static let latest: MetadataVersion = .healthReports
+    package static let latest: MetadataVersion = .znodeImport
     package static let feature: String = "metadata.version"
 
     /// Followers may ask their leaders to stream.

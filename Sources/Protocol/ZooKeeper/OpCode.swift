@@ -34,6 +34,9 @@ package enum OpCode: Int32, Sendable, CaseIterable {
     case addWatch = 106
     case whoAmI = 107
     case closeSession = -11
+    /// Needletail's own, for `znode import` and `znode export`.
+    case importZnodes = 20_001
+    case exportZnodes = 20_002
 }
 
 /// Transaction ids of a client's own choice count requests; these few are set apart.

@@ -24,7 +24,7 @@ package enum ZooKeeperReply: Equatable, Sendable {
     /// addWatch answers with a code in the body too: zero.
     case watchAdded
     case identities([ClientIdentity])
-    /// sasl: the server's next challenge.
+    /// sasl: the server's next challenge. exportZnodes: an encoded `ExportPage`.
     case token([UInt8]?)
     /// The code goes into the reply's header; no body.
     case failure(ResultCode)
@@ -42,7 +42,7 @@ package enum ZooKeeperReply: Equatable, Sendable {
         switch opCode {
         case .delete, .deleteContainer, .ping, .auth, .setWatches, .setWatches2, .checkWatches,
             .removeWatches,
-            .closeSession:
+            .closeSession, .importZnodes:
             self = .done
         case .create: self = .path(try readJuteString(frame, &at, "CreateResponse.path"))
         case .sync: self = .path(try readJuteString(frame, &at, "SyncResponse.path"))
@@ -73,7 +73,7 @@ package enum ZooKeeperReply: Equatable, Sendable {
             self = .identities(
                 try readJuteRecords(
                     frame, &at, elementSizeMin: ClientIdentity.sizeMin, "WhoAmIResponse.clientInfo"))
-        case .sasl:
+        case .sasl, .exportZnodes:
             self = .token(try readNullableBytes(frame, &at, flexible: false, "SetSASLResponse.token"))
         }
     }

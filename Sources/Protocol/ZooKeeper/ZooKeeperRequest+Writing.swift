@@ -31,6 +31,8 @@ extension ZooKeeperRequest {
         case .setWatches(let request): request.size
         case .sasl(let token): nullableBytesSize(token, flexible: false)
         case .ping, .whoAmI, .closeSession: 0
+        case .importZnodes(let step): nullableBytesSize(step, flexible: false)
+        case .exportZnodes: 4
         }
     }
 
@@ -57,6 +59,8 @@ extension ZooKeeperRequest {
         case .setWatches(let request): request.write(out, &at)
         case .sasl(let token): writeNullableBytes(token, out, &at, flexible: false)
         case .ping, .whoAmI, .closeSession: break
+        case .importZnodes(let step): writeNullableBytes(step, out, &at, flexible: false)
+        case .exportZnodes(let page): writeInt32(page, out, &at)
         }
     }
 }

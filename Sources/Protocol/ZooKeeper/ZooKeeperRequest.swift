@@ -30,6 +30,10 @@ package enum ZooKeeperRequest: Equatable, Sendable {
     case addWatch(WatchRequest)
     case whoAmI
     case closeSession
+    /// An encoded `ImportStep`.
+    case importZnodes(step: [UInt8]?)
+    /// Page 0 starts an export. The others must follow in order, on the same connection.
+    case exportZnodes(page: Int32)
 
     /// Nil for a type that is not known here, which a server answers with UNIMPLEMENTED.
     ///
@@ -70,6 +74,9 @@ package enum ZooKeeperRequest: Equatable, Sendable {
         case .addWatch: self = .addWatch(try WatchRequest(frame, &at))
         case .whoAmI: self = .whoAmI
         case .closeSession: self = .closeSession
+        case .importZnodes:
+            self = .importZnodes(step: try readNullableBytes(frame, &at, flexible: false, "ImportRequest.step"))
+        case .exportZnodes: self = .exportZnodes(page: try readInt32(frame, &at, "ExportRequest.page"))
         }
     }
 
@@ -101,6 +108,8 @@ package enum ZooKeeperRequest: Equatable, Sendable {
         case .addWatch: .addWatch
         case .whoAmI: .whoAmI
         case .closeSession: .closeSession
+        case .importZnodes: .importZnodes
+        case .exportZnodes: .exportZnodes
         }
     }
 }

@@ -4,9 +4,9 @@ import ArgumentParser
 struct ZnodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "znode",
-        abstract: "List, read, write, create, delete and watch znodes.",
+        abstract: "List, read, write, create, delete, watch, import and export znodes.",
         discussion: """
-            Works with Needletail and with any other ZooKeeper-compatible service.
+            Works with Needletail and with any other ZooKeeper-compatible service. Import and export need Needletail.
 
             Examples:
               needletail znode create /app/config 'retries=3' --parents
@@ -18,7 +18,7 @@ struct ZnodeCommand: ParsableCommand {
             """,
         subcommands: [
             ZnodeLs.self, ZnodeTree.self, ZnodeGet.self, ZnodeSet.self, ZnodeCreate.self, ZnodeDelete.self,
-            ZnodeWatch.self,
+            ZnodeWatch.self, ZnodeImport.self, ZnodeExport.self,
         ])
 }
 

@@ -25,7 +25,7 @@ final class ZnodeSession {
 
     /// The same for many, pipelined; replies in the order of the requests.
     ///
-    /// A read whose connection broke is asked again; what became of a write nobody can tell.
+    /// A read or an import step whose connection broke is asked again; what became of a write nobody can tell.
     func call(_ requests: [ZooKeeperRequest]) throws -> [ZooKeeperReply] {
         try options.target().allow(requests.map(\.impact).max() ?? .readOnly)
         var answers = [ZooKeeperReply?](repeating: nil, count: requests.count)
@@ -42,7 +42,7 @@ final class ZnodeSession {
             for (index, token) in zip(open, tokens) {
                 let reply = replies.removeValue(forKey: token)!
                 if reply == .failure(.connectionLoss) {
-                    if requests[index].isRead { continue }
+                    if requests[index].isRead || requests[index].opCode == .importZnodes { continue }
                     throw Failure.unavailable("connection lost; check whether the write was applied before retrying")
                 }
                 answers[index] = reply
@@ -118,7 +118,7 @@ extension ZooKeeperRequest {
     fileprivate var isRead: Bool {
         switch self {
         case .exists, .getData, .getACL, .getChildren, .getChildren2, .sync, .multiRead, .getEphemerals,
-            .getAllChildrenNumber, .whoAmI, .addWatch:
+            .getAllChildrenNumber, .whoAmI, .addWatch, .exportZnodes:
             true
         default: false
         }
@@ -126,6 +126,7 @@ extension ZooKeeperRequest {
 
     fileprivate var impact: Impact {
         if case .create = self { return .change }
+        if case .importZnodes = self { return .change }
         return isRead ? .readOnly : .destructive
     }
 }
