@@ -25,7 +25,7 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     package static let feature: String = "metadata.version"
 
     /// Followers may ask their leaders to stream.
-    package static let streamedReplication: MetadataVersion = .healthReports
+    package static let streamedReplication: MetadataVersion = .znodeImport
 
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 }
