@@ -137,6 +137,19 @@ struct FollowerTruncationTests {
         #expect(entry.stream == next && entry.fetchOffset == 4)
     }
 
+    @Test func `a full pipeline still reports progress, without asking for records`() throws {
+        let (partition, session) = (try follower(), LeaderSession(leader: 2))
+        func request(at now: Int64) -> Int32? {
+            session.durableMoved(partition.key)
+            return session.nextRequest(by: 1, epoch: 1, loop: LoopID(0), now: .ms(now))?.call.limits.bytesMax
+        }
+        session.add(partition, leaderEpoch: 5)
+        let full = request(at: 0)
+        _ = session.answered(1, .none, sessionID: 1)
+        session.pipeline.received(recordBytes: 1 << 20, requestedAt: .ms(0), now: .ms(40))
+        #expect([40, 41, 42, 100, 101, 200].map(request) == [full, full, nil, 0, nil, 0])
+    }
+
     @Test func `a report lists the epochs newest first, and only in the current leader epoch`() throws {
         let partition = try follower()
         #expect(partition.logReport(in: 5)?.epochs == [.init(epoch: 3, end: 4), .init(epoch: 0, end: 2)])

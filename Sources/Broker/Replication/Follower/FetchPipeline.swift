@@ -6,10 +6,11 @@ import Vocabulary
 /// spread over the round trip while records flow, so that the leader always has one to respond to. Their number grows
 /// until responses begin to queue, which happens at the link's bandwidth.
 struct FetchPipeline {
-    static let depthRange: ClosedRange<Int> = 2...48
+    static let depthRange: ClosedRange<Int> = 2...20
     private static let distantFromMs: Int64 = 4
     private static let requestsPerRoundTrip: Int64 = 16
-    private static let intervalMaxMs: Int64 = 8
+    private static let intervalMaxMs: Int64 = 16
+    private static let reportIntervalMs: Int64 = 25
     private static let latencyMaxMs: Int64 = 500
     private static let periodMs: Int64 = 2000
     /// The latency of a smaller response is not due to its transfer.
@@ -28,7 +29,13 @@ struct FetchPipeline {
     func nextRequestAt(inFlight: Int, now: Instant) -> Instant? {
         guard let roundTripMs, isPacing(at: now), inFlight < depth else { return nil }
         return sentAt.adding(
-            milliseconds: max(1, min(Self.intervalMaxMs, roundTripMs / Self.requestsPerRoundTrip)))
+            milliseconds: min(Self.intervalMaxMs, roundTripMs / Self.requestsPerRoundTrip + 1))
+    }
+
+    /// While a burst drains from a slow link, the leader must still hear of the follower's progress.
+    func isReportDue(inFlight: Int, now: Instant) -> Bool {
+        inFlight >= Self.depthRange.lowerBound && roundTripMs ?? 0 >= Self.distantFromMs
+            && now >= sentAt.adding(milliseconds: Self.reportIntervalMs)
     }
 
     mutating func sent(at now: Instant) { sentAt = now }

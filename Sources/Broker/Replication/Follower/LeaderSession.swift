@@ -53,6 +53,8 @@ final class LeaderSession {
     /// Requests before it were of a session that is no more.
     private var firstRequest = 1
     private var underWay = 0
+    /// Requests in flight that ask for no records, and do not count in `underWay`.
+    private var reports: Set<Int> = []
     /// The leader has no room for a session.
     private var isDenied = false
     /// Of this broker, as the session knows it.
@@ -147,7 +149,8 @@ final class LeaderSession {
         self.replicaEpoch = replicaEpoch
         if isIdle || isProbing || pacer.isHolding { return nil }
         let isPaced = nextPacedRequestAt(now: now).map { $0 <= now } ?? false
-        if underWay > 0, !isPaced, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
+        let isReport = !isPaced && epoch > 0 && !named.isEmpty && pipeline.isReportDue(inFlight: underWay, now: now)
+        if underWay > 0, !isPaced, !isReport, epoch == 0 || underWay > 1 || named.isEmpty && forgotten.isEmpty { return nil }
         if epoch == 0 {
             forgotten = []
             for key in copies.keys where !copies[key]!.isHeld { wantsMore(key) }
@@ -160,6 +163,7 @@ final class LeaderSession {
         if epoch == 0, entries.isEmpty { return nil }
         var limits = limits
         limits.bytesMax = min(limits.bytesMax, Int32(window.bytes))
+        if isReport { (limits.bytesMax, limits.waitMs) = (0, 0) }
         // No other request may follow before the session is there; a leader that gives none is not asked without a pause.
         if epoch == 0 { limits.waitMs = isDenied ? 20 : 0 }
         let call = ReplicaFetchCall(
@@ -167,7 +171,7 @@ final class LeaderSession {
             forgotten: forgotten.filter { copies[$0] == nil }.sorted(), limits: limits)
         forgotten = []
         if epoch > 0 { epoch = epoch == .max ? 1 : epoch + 1 }
-        underWay += 1
+        if isReport { reports.insert(lastRequest) } else { underWay += 1 }
         pipeline.sent(at: now)
         return (call, lastRequest)
     }
@@ -205,7 +209,7 @@ final class LeaderSession {
     /// - Returns: whether what it says of partitions counts.
     func answered(_ number: Int, _ error: ErrorCode, sessionID: Int32) -> Bool {
         guard number >= firstRequest else { return false }
-        underWay -= 1
+        if reports.remove(number) == nil { underWay -= 1 }
         guard error == .none else {
             begin()
             return false
@@ -217,7 +221,7 @@ final class LeaderSession {
 
     /// The connection is gone, or the leader knows nothing of the session.
     func begin() {
-        underWay = 0
+        (underWay, reports) = (0, [])
         (window, pipeline) = (FetchWindow(), FetchPipeline())
         firstRequest = lastRequest + 1
         epoch = 0
