@@ -115,6 +115,15 @@ struct ContainerEnvironmentTests {
         #expect(ContainerEnvironment(["KAFKA_NODE_ID": "2"]).properties["advertised.listeners"] == nil)
     }
 
+    @Test(arguments: [
+        ([:], false), (["KAFKA_ADVERTISED_PORT": "1"], true),
+        (["KAFKA_ADVERTISED_PORT": "1", "BROKER_ID_COMMAND": "x"], false),
+    ])
+    func `a ZooKeeper-era service that can be scaled is refused`(extra: [String: String], starts: Bool) {
+        let variables = ["KAFKA_ZOOKEEPER_CONNECT": "zk:2181", "KAFKA_ADVERTISED_HOST_NAME": "192.0.2.1"]
+        #expect(read(variables.merging(extra) { $1 }).problems.isEmpty == starts)
+    }
+
     @Test func `two cluster ids are refused`() {
         #expect(
             read(["CLUSTER_ID": "a", "KAFKA_KRAFT_CLUSTER_ID": "b"]).problems.map(\.place) == [

@@ -34,9 +34,18 @@ enum ZooKeeperModeCheck {
         // The images of Bitnami and wurstmeister default to 1, and Kafka to 3.
         let defaultsToOne =
             connect.place.hasPrefix("KAFKA_CFG_") || !properties.initialTopics.isEmpty
-            || properties.property("advertised.host.name")?.place.hasPrefix("KAFKA_") == true
+            || isFixedContainer(properties)
         return properties[offsetsReplicas] != nil || defaultsToOne
             ? nil : "\(offsetsReplicas) is not set to 1"
+    }
+
+    /// wurstmeister's image generates a missing id and port for each copy of a scaled service.
+    private static func isFixedContainer(_ properties: Properties) -> Bool {
+        guard let host = properties.property("advertised.host.name"), host.place.hasPrefix("KAFKA_") else {
+            return false
+        }
+        return ["localhost", "127.0.0.1"].contains(host.value)
+            || properties["broker.id"] ?? properties["advertised.port"] != nil
     }
 
     /// A cluster has an id above 1, unless it consists of brokers 0 and 1. Those show in numbered hosts or directories.
