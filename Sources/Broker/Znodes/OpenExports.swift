@@ -7,20 +7,25 @@ struct OpenExports {
     /// Each one keeps an old version of the tree in memory.
     private static let countMax: Int = 4
 
-    private var exports: [UInt64: TreeExport] = [:]
+    /// The least recently read first.
+    private var exports: [(connection: UInt64, export: TreeExport)] = []
 
-    /// - Throws: `throttledOp` for one export too many, `badVersion` for a page out of order.
+    /// One export too many ends the one that has waited longest.
+    /// - Throws: `badVersion` for a page out of order, or of an export that was ended.
     mutating func page(_ number: Int32, for client: ZooKeeperConnection, of state: ClusterState)
         throws(CoordinationError) -> [UInt8]
     {
-        var export = exports.removeValue(forKey: client.connection.id)
-        guard exports.count < Self.countMax || number != 0 else { throw .throttledOp }
+        var export = exports.first { $0.connection == client.connection.id }?.export
+        end(of: client)
         if number == 0 { export = TreeExport(state.coordination, zxid: state.zxid) }
         guard var export, export.nextPage == number else { throw .badVersion }
         let page = export.next(for: client.identities)
-        if !page.isLast { exports[client.connection.id] = export }
+        if !page.isLast { exports.append((client.connection.id, export)) }
+        if exports.count > Self.countMax { exports.removeFirst() }
         return page.encode()
     }
 
-    mutating func end(of client: ZooKeeperConnection) { exports[client.connection.id] = nil }
+    mutating func end(of client: ZooKeeperConnection) {
+        exports.removeAll { $0.connection == client.connection.id }
+    }
 }

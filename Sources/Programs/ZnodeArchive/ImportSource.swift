@@ -17,5 +17,5 @@ package struct ImportSource {
 
     /// Where the cluster's zxids continue. Clients may have seen more than the files show: elections without a write,
     /// or writes after a backup. The upper half of ZooKeeper's zxid is the epoch.
-    var nextZxid: Int64 { ((zxid >> 32) + 1024) << 32 }
+    var nextZxid: Int64 { ((zxid >> 32) + (zxid < ImportStep.zxidMax / 2 ? 1024 : 1)) << 32 }
 }

@@ -7,6 +7,8 @@ struct LogReplay {
     private var hasHistory: Bool = false
     /// The highest zxid that a snapshot or a file name proves to have existed.
     private var expected: Int64 = 0
+    /// Transactions that the names of snapshots prove, even if those are unreadable.
+    private var named: [Int64] = []
 
     /// Both lists are sorted by zxid.
     static func run(snapshots: [ZooKeeperDirectory.File], logs: [ZooKeeperDirectory.File]) throws
@@ -33,6 +35,7 @@ struct LogReplay {
     private static func counter(_ zxid: Int64) -> Int64 { zxid & 0xFFFF_FFFF }
 
     private mutating func load(_ snapshots: [ZooKeeperDirectory.File]) {
+        named = snapshots.map(\.zxid).filter { Self.counter($0) != 0 }
         for file in snapshots.reversed() {
             // The start of an epoch is not a transaction.
             if Self.counter(file.zxid) != 0 { expected = max(expected, file.zxid) }
@@ -67,7 +70,7 @@ struct LogReplay {
         guard zxid > applied else { return }
         // Without a snapshot, a later first epoch means that earlier logs may have been purged.
         let startsEpoch = Self.counter(zxid) <= 1 && (hasHistory || zxid >> 32 == 1)
-        if zxid != applied + 1, !startsEpoch {
+        if zxid != applied + 1, !startsEpoch || named.contains(where: { applied < $0 && $0 < zxid }) {
             findings.losses.append(
                 "the logs have a gap between zxids \(zxidText(applied)) and \(zxidText(zxid))")
         }

@@ -61,7 +61,7 @@ struct SourceTree {
 
     /// Ends all sessions in one more transaction. Znodes without a parent or an ACL are left out, and reported.
     consuming func finish(at zxid: Int64, findings: ImportSource.Findings) throws -> ImportSource {
-        guard (0..<ImportStep.zxidMax / 2).contains(zxid) else {
+        guard (0..<ImportStep.zxidMax - (1 << 32)).contains(zxid) else {
             throw ArchiveError("the source's zxid \(zxidText(zxid)) is out of range")
         }
         let total = nodes.count
