@@ -20,7 +20,8 @@ def test_curator_accepts_the_config_and_keeps_its_connection_string(new_cluster)
     trio.leader()
     java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", ":".join([REFERENCE_CLASSPATH, *JARS])]
     source = Path(__file__).with_name("CuratorCheck.java")
-    done = subprocess.run([*java, source, single.hosts, trio.hosts], capture_output=True, text=True, timeout=90)
+    command = [*java, source, single.hosts, trio.hosts]
+    done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=90)
     assert done.returncode == 0, done.stderr
     assert done.stdout.splitlines() == [
         "elected=true voters=0 observers=0 addresses=",

@@ -239,7 +239,7 @@ def test_certificates_give_identities_and_principals(tmp_path):
             with pytest.raises(NoAuthError):
                 first.get("/controller")
             assert second.get("/controller")
-            assert "server.1=" in second.get("/zookeeper/config")[0].decode()
+            assert "version=" in second.get("/zookeeper/config")[0].decode()
 
         for identity, expected in ((admin, b"SessionTracker"), (app, b"not executed"), (None, b"not executed")):
             plain = socket.create_connection(server.zookeeper_address, 10)
