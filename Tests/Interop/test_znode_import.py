@@ -1,7 +1,6 @@
 """`znode import` and `znode export`, with Debian's ZooKeeper and with constructed files."""
 
 import json
-import signal
 import subprocess
 import tarfile
 from contextlib import closing, contextmanager
@@ -10,8 +9,9 @@ import pytest
 
 from broker import binary, eventually, needletail
 from cluster import Cluster, write_snapshot
-from ensemble import SUPER_DIGEST, SUPER_USER, four_letters
+from ensemble import SUPER_DIGEST, SUPER_USER
 from jute import OPEN, OPS, Closed, Session, acls, create_body, i32, multi_body, text
+from pausing_proxy import PausingProxy
 from stored_data import ARCHIVES
 from zookeeper_files import create, log, record, snapshot, znode
 
@@ -206,51 +206,44 @@ def test_a_backup_restores_into_a_finalized_cluster(shared, new_cluster, tmp_pat
 
 @contextmanager
 def import_in_progress(cluster, source):
-    leader = cluster.leader()
+    """Yields a function that lets the command finish, and returns its output. Otherwise the command is killed."""
 
-    def zxid():
-        return int(four_letters(leader.zookeeper_address, "srvr").split("Zxid: ")[1].split()[0], 16)
+    def finish():
+        proxy.resumed.set()
+        return process.communicate(timeout=60)[0]
 
-    before = zxid()
-    command = [binary(), "znode", "import", source, "-z", cluster.hosts]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-        try:
-            eventually(lambda: zxid() > before + 20, 30, every=0.001, what="staged znodes")
-            process.send_signal(signal.SIGSTOP)
-            yield process
-        finally:
-            process.kill()
-
-
-def resumed(process):
-    process.send_signal(signal.SIGCONT)
-    return process.communicate(timeout=60)[0]
+    with closing(PausingProxy(cluster.followers()[0].zookeeper_address, 20_000)) as proxy:
+        command = [binary(), "znode", "import", source, "-z", f"127.0.0.1:{proxy.port}"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+            try:
+                assert proxy.paused.wait(30)
+                yield finish
+            finally:
+                process.kill()
 
 
 def test_an_import_and_its_zxids_survive_failures(new_cluster, tmp_path):
     seen = 5000 * EPOCH + 1
     # The small request limit makes each znode a step.
     cluster = new_cluster(3, SUPER | {"zookeeper.jute.maxbuffer": 4096}).start()
-    znodes = [znode("/big", 1), *(znode(f"/big/{number}", 1, bytes(2100)) for number in range(600))]
+    znodes = [znode("/big", 1), *(znode(f"/big/{number}", 1, bytes(2100)) for number in range(30))]
     written(tmp_path, {"snapshot.1": snapshot(znodes), f"log.{seen:x}": log(create(seen, "/last"))})
-    with import_in_progress(cluster, tmp_path) as process:
+    with import_in_progress(cluster, tmp_path) as finish:
         (tmp_path / f"log.{seen:x}").touch()
-        assert "changed during the import" in resumed(process)
-    with import_in_progress(cluster, tmp_path) as process:
-        process.kill()
-    with superuser(cluster.leader()) as session:
+        assert "changed during the import" in finish()
+    with import_in_progress(cluster, tmp_path), superuser(cluster.leader()) as session:
         assert not session.exists("/big")
-    with import_in_progress(cluster, tmp_path) as process:
+    with import_in_progress(cluster, tmp_path) as finish:
         leader = cluster.leader()
         write_snapshot(leader)
         cluster.crash(leader)
-        assert "imported 602 znodes" in resumed(process)
+        assert "imported 32 znodes" in finish()
     write_snapshot(cluster.leader())
     cluster.crash()
     cluster.start()
     for server in cluster.servers:
         with superuser(server, last_zxid=seen) as session:
-            assert len(session.children("/big")) == 600
+            assert len(session.children("/big")) == 30
             reply = session.call("setData", text("/last") + text(b"") + i32(-1))
             assert reply.zxid == reply.body.stat().mzxid == session.exists("/last").mzxid > seen
             seen = reply.zxid
