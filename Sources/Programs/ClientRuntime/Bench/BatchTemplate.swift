@@ -6,7 +6,12 @@ import Vocabulary
 /// Records made once and sent many times: before each sending only a few fields are set and the checksum summed up,
 /// so that the load costs this program little and the broker all of it.
 struct BatchTemplate {
-    private let keys: [[UInt8]?]
+    /// Shared by the copies of a template, so that each batch is compressed once for all producers.
+    private final class CompressedBatches {
+        struct Key: Hashable { let lane: Int; let count: Int }
+        var batches: [Key: [UInt8]] = [:]
+    }
+
     private var values: [[UInt8]]
     private let codec: Codec
     private let stampsTimes: Bool
@@ -15,29 +20,27 @@ struct BatchTemplate {
     /// Where each record ends and where its value begins, in `whole`.
     private var ends: [Int] = []
     private var valueStarts: [Int] = []
-    private var compressed: [Int: [UInt8]] = [:]
+    private var keyStarts: [Int] = []
+    private let compressed = CompressedBatches()
     private var scratch: BatchBuilder
-    /// Of the records of `whole`, which never change unless times are stamped: only the header is summed up anew.
+    /// Of the records of `whole`, which never change unless times or keys are set: only the header is summed up anew.
     private let recordsChecksum: UInt32
     private let shift: ChecksumShift
 
     var recordCount: Int { values.count }
 
-    /// - Parameter key: makes a record's key.
-    init(_ plan: ProducePlan, using chance: inout SeededGenerator, key: (inout SeededGenerator) -> [UInt8]?) {
+    init(_ plan: ProducePlan, using chance: inout SeededGenerator) {
         codec = plan.codec
         stampsTimes = plan.stampsTimes
         var builder = BatchBuilder(codec: .none, capacity: plan.batchBytes)
-        var keys: [[UInt8]?] = []
+        let key = plan.keys > 0 ? ProducePlan.key(0) : nil
         var values: [[UInt8]] = []
         repeat {
-            keys.append(key(&chance))
             values.append(plan.payload.fill(plan.recordSize, using: &chance))
-            builder.append(timestamp: 0, key: keys.last!, value: values.last!)
-            let next = builder.sizeIncrease(timestamp: 0, key: keys.last!, value: values.last!)
+            builder.append(timestamp: 0, key: key, value: values.last!)
+            let next = builder.sizeIncrease(timestamp: 0, key: key, value: values.last!)
             if builder.sizeInBytes + next > plan.batchBytes { break }
         } while true
-        self.keys = keys
         self.values = values
         let bytes = builder.finish()
         whole = bytes
@@ -46,11 +49,12 @@ struct BatchTemplate {
         shift = ChecksumShift(byteCount: bytes.count - BatchHeader.byteCount)
         let payload = bytes.span.bytes.extracting(BatchHeader.byteCount..<bytes.count)
         var at = 0
-        for _ in keys.indices {
+        for _ in values.indices {
             guard let record = try? readRecord(payload, &at) else {
                 invariantFailed("cannot decode a generated batch")
             }
             ends.append(BatchHeader.byteCount + at)
+            keyStarts.append(BatchHeader.byteCount + (record.key?.lowerBound ?? 0))
             valueStarts.append(BatchHeader.byteCount + (record.value?.lowerBound ?? 0))
         }
     }
@@ -72,20 +76,29 @@ struct BatchTemplate {
 
     /// A batch of the first `count` records.
     /// - Parameter due: when each was due, for templates that stamp times.
-    mutating func batch(_ count: Int, _ marks: Marks, due: (Int) -> Instant) -> [UInt8] {
-        if codec == .none { return plain(count, marks, due: due) }
+    /// - Parameter keys: the lane's key numbers, from which each record draws one; empty without keys.
+    mutating func batch(
+        _ count: Int, _ marks: Marks, lane: Int, keys: [Int], using chance: inout SeededGenerator, due: (Int) -> Instant
+    ) -> [UInt8] {
+        if codec == .none {
+            for start in keyStarts.prefix(keys.isEmpty ? 0 : count) {
+                ProducePlan.setKey(keys.randomElement(using: &chance)!, in: &whole, at: start)
+            }
+            return plain(count, marks, hasKeys: !keys.isEmpty, due: due)
+        }
         var batch: [UInt8]
-        if !stampsTimes, let known = compressed[count] {
+        let cacheKey = CompressedBatches.Key(lane: lane, count: count)
+        if !stampsTimes, let known = compressed.batches[cacheKey] {
             batch = known
         } else {
-            batch = pack(count, due: due)
-            if !stampsTimes { compressed[count] = batch }
+            batch = pack(count, due: due) { keys.randomElement(using: &chance).map(ProducePlan.key) }
+            if !stampsTimes { compressed.batches[cacheKey] = batch }
         }
         BatchPatch.write(&batch) { Self.mark($0, marks) }
         return batch
     }
 
-    private mutating func plain(_ count: Int, _ marks: Marks, due: (Int) -> Instant) -> [UInt8] {
+    private mutating func plain(_ count: Int, _ marks: Marks, hasKeys: Bool, due: (Int) -> Instant) -> [UInt8] {
         if stampsTimes {
             whole.withUnsafeMutableBytes { out in
                 for index in 0..<count {
@@ -95,7 +108,7 @@ struct BatchTemplate {
                 }
             }
         }
-        if count == recordCount, !stampsTimes {
+        if count == recordCount, !stampsTimes, !hasKeys {
             whole.withUnsafeMutableBytes { out in
                 Self.mark(out, marks)
                 let header = UnsafeRawBufferPointer(
@@ -120,14 +133,14 @@ struct BatchTemplate {
         return part
     }
 
-    private mutating func pack(_ count: Int, due: (Int) -> Instant) -> [UInt8] {
+    private mutating func pack(_ count: Int, due: (Int) -> Instant, key: () -> [UInt8]?) -> [UInt8] {
         for index in 0..<count {
             if stampsTimes {
                 values[index].withUnsafeMutableBytes {
                     $0.storeBytes(of: due(index).nanoseconds.bigEndian, as: Int64.self)
                 }
             }
-            scratch.append(timestamp: 0, key: keys[index], value: values[index])
+            scratch.append(timestamp: 0, key: key(), value: values[index])
         }
         return scratch.finish()
     }

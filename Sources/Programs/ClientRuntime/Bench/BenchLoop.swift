@@ -23,7 +23,7 @@ package struct BenchLoop {
         if isEndToEnd {
             guard let records else { return false }
             return clients.allSatisfy { if case .producer(let load) = $0 { load.isDone } else { true } }
-                && total().records >= records
+                && counts.records >= records
         }
         return clients.allSatisfy(\.isDone)
     }
@@ -62,7 +62,7 @@ package struct BenchLoop {
         return true
     }
 
-    /// Waits for the requests in flight.
+    /// Waits for the requests in flight, or for another interrupt.
     package func drain(until limit: Instant) {
         func isHome() -> Bool {
             let sent = clients.reduce(0) {
@@ -72,13 +72,15 @@ package struct BenchLoop {
             let hasLeft = clients.allSatisfy {
                 if case .worker(let load) = $0 { load.client.isClosed } else { true }
             }
-            return isSent && hasLeft && (!isEndToEnd || total().records >= sent)
+            return isSent && hasLeft && (!isEndToEnd || counts.records >= sent)
         }
-        while !isHome(), now() < limit { driver.turn(until: limit) }
+        let interrupts = driver.interruptCount
+        while !isHome(), now() < limit, driver.interruptCount == interrupts { driver.turn(until: limit) }
     }
 
     /// The sum of all tallies. In an end-to-end run, producers contribute only their failures.
-    package func total() -> BenchTally {
+    /// - Parameter withLatency: merges the histograms, which would delay any requests in flight.
+    package func total(withLatency: Bool) -> BenchTally {
         var sum = BenchTally()
         for client in clients {
             if isEndToEnd, case .producer(let load) = client {
@@ -86,7 +88,7 @@ package struct BenchLoop {
                 sum.failedRecords += load.tally.failedRecords
                 continue
             }
-            sum.add(client.tally)
+            sum.add(client.tally, withLatency: withLatency)
         }
         return sum
     }

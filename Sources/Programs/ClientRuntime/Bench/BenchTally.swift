@@ -43,7 +43,7 @@ package struct BenchTally {
         failedRecords += records
     }
 
-    package mutating func add(_ other: BenchTally) {
+    package mutating func add(_ other: BenchTally, withLatency: Bool = true) {
         records += other.records
         bytes += other.bytes
         batchBytes += other.batchBytes
@@ -51,7 +51,7 @@ package struct BenchTally {
         failedRecords += other.failedRecords
         isAcknowledged = isAcknowledged && other.isAcknowledged
         for (error, count) in other.errors { errors[error, default: 0] += count }
-        latency.add(other.latency)
+        if withLatency { latency.add(other.latency) }
         if latencyKind.isEmpty { latencyKind = other.latencyKind }
     }
 }

@@ -9,8 +9,9 @@ package final class ClientLoad: ProducingLoad {
     private let plan: ProducePlan
     private let values: [[UInt8]]
     private var chance: SeededGenerator
-    /// When each record that is under way was handed in, or due, by its number.
-    private var times = [Int64](repeating: 0, count: 1 << 20)
+    /// Without a rate: when each record was handed in, by its number. A ring that grows to `timesMax`.
+    private var times: [Int64] = []
+    private static let timesMax = 1 << 20
     private var accepted = 0
     private var recordsLeft = Int.max
     private var startedAt: Instant?
@@ -20,9 +21,9 @@ package final class ClientLoad: ProducingLoad {
     /// Requests that go out one by one, a system call each, as from that client's network thread.
     private var unsent: [LinkEffect] = []
 
-    package init(_ plan: ProducePlan, index: Int, cluster: Cluster.Settings) {
+    init(_ plan: ProducePlan, index: Int, values: [[UInt8]], cluster: Cluster.Settings) {
         self.plan = plan
-        var chance = SeededGenerator(seed: UInt64(index) + 1)
+        chance = SeededGenerator(seed: UInt64(index) + 1)
         var settings = Producer.Settings()
         settings.acks = plan.acks
         settings.isIdempotent = plan.isIdempotent
@@ -32,8 +33,7 @@ package final class ClientLoad: ProducingLoad {
         settings.codec = plan.codec
         settings.seed = UInt64(index) + 1
         client = ProducerClient(cluster: cluster, producer: settings)
-        values = (0..<64).map { _ in plan.payload.fill(plan.recordSize, using: &chance) }
-        self.chance = chance
+        self.values = values
         for topic in plan.topics { client.follow(topic) }
         tally = newTally
     }
@@ -113,10 +113,18 @@ package final class ClientLoad: ProducingLoad {
         let time = wallClock()
         for _ in 0..<min(due(at: now), Self.recordsAtOnce) {
             let key = plan.keys > 0 ? ProducePlan.key(Int.random(in: 0..<plan.keys, using: &chance)) : nil
-            let record = RecordToSend(key: key, value: values[accepted % values.count], timestamp: time)
+            var value = values[accepted % values.count]
+            if plan.stampsTimes {
+                let stamp = plan.recordsPerSecond == nil ? now : dueTime(accepted)
+                value.withUnsafeMutableBytes { $0.storeBytes(of: stamp.nanoseconds.bigEndian, as: Int64.self) }
+            }
+            let record = RecordToSend(key: key, value: value, timestamp: time)
             let topic = plan.topics[accepted % plan.topics.count]
             guard client.append(record, to: topic, id: accepted, at: now) == .accepted else { return }
-            times[accepted % times.count] = plan.recordsPerSecond == nil ? now.nanoseconds : dueTime(accepted).nanoseconds
+            if plan.recordsPerSecond == nil {
+                if times.count < Self.timesMax { times.append(0) }
+                times[accepted % Self.timesMax] = now.nanoseconds
+            }
             accepted += 1
             recordsLeft -= 1
         }
@@ -131,7 +139,7 @@ package final class ClientLoad: ProducingLoad {
     /// How many records may be handed in now; as many as the buffer takes where there is no rate.
     private func due(at now: Instant) -> Int {
         guard let startedAt else { return 0 }
-        guard let rate = plan.recordsPerSecond else { return stoppedAt == nil ? min(recordsLeft, times.count / 2) : 0 }
+        guard let rate = plan.recordsPerSecond else { return stoppedAt == nil ? min(recordsLeft, Self.timesMax / 2) : 0 }
         let elapsed = Double(min(now, stoppedAt ?? .distantFuture) - startedAt) / 1e9
         return min(max(0, Int(elapsed * rate) + 1 - accepted), recordsLeft)
     }
@@ -151,8 +159,9 @@ package final class ClientLoad: ProducingLoad {
             }
             tally.records += report.ids.count
             tally.bytes += report.ids.count * plan.bytesPerRecord
-            for id in report.ids where times[id % times.count] >= measuredFrom.nanoseconds {
-                tally.took(now.nanoseconds - times[id % times.count])
+            for id in report.ids {
+                let start = plan.recordsPerSecond == nil ? times[id % Self.timesMax] : dueTime(id).nanoseconds
+                if start >= measuredFrom.nanoseconds { tally.took(now.nanoseconds - start) }
             }
         }
     }

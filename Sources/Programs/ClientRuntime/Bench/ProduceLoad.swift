@@ -8,7 +8,7 @@ package final class ProduceLoad: ProducingLoad {
     struct Lane {
         let places: [TopicPartition]
         var turn = 0
-        var templates: [BatchTemplate]
+        var keys: [Int] = []
         var template = 0
         var sent = 0
         /// Nanoseconds between two records; 0: as fast as possible.
@@ -30,6 +30,8 @@ package final class ProduceLoad: ProducingLoad {
     package var tally = BenchTally()
     let plan: ProducePlan
     private var chance: SeededGenerator
+    private var templates: [BatchTemplate]
+    private let keys: PartitionKeys
     var lanes: [Lane] = []
     var flights: [Int: Flight] = [:]
     var inFlight: [BrokerID: Int] = [:]
@@ -45,8 +47,10 @@ package final class ProduceLoad: ProducingLoad {
     var sequences: [TopicPartition: Int32] = [:]
     static let identityToken = 0
 
-    package init(_ plan: ProducePlan, index: Int, cluster settings: Cluster.Settings) {
+    init(_ plan: ProducePlan, index: Int, templates: [BatchTemplate], keys: PartitionKeys, cluster settings: Cluster.Settings) {
         self.plan = plan
+        self.templates = templates
+        self.keys = keys
         cluster = Cluster(settings)
         chance = SeededGenerator(seed: UInt64(index) + 1)
         cluster.follow(plan.topics)
@@ -123,23 +127,16 @@ package final class ProduceLoad: ProducingLoad {
         guard known, places.allSatisfy({ cluster.view[$0]?.leader != BrokerID.none }) else { return }
         let interval = plan.recordsPerSecond.map { 1e9 / $0 } ?? 0
         if plan.keys == 0 {
-            let templates = (0..<4).map { _ in BatchTemplate(plan, using: &chance) { _ in nil } }
             let turn = Int.random(in: 0..<places.count, using: &chance)
-            lanes = [Lane(places: places, turn: turn, templates: templates, interval: interval, offset: 0)]
+            lanes = [Lane(places: places, turn: turn, interval: interval, offset: 0)]
             return
         }
         for (index, place) in places.enumerated() {
             let count = cluster.view.topics[place.topic]!.partitions.count
-            var keys = (0..<plan.keys).map(ProducePlan.key).filter {
-                partition(ofKey: $0, count: count) == place.partition
-            }
-            if keys.isEmpty { keys = [ProducePlan.key(0)] }
             lanes.append(
                 Lane(
                     places: [place],
-                    templates: (0..<2).map { _ in
-                        BatchTemplate(plan, using: &chance) { keys.randomElement(using: &$0) }
-                    },
+                    keys: keys.numbers(partitionCount: count)[Int(place.partition)],
                     interval: interval * Double(places.count), offset: interval * Double(index)))
         }
     }
@@ -151,18 +148,18 @@ package final class ProduceLoad: ProducingLoad {
 
     /// How many records of a lane make a batch now; 0: none yet.
     private func ready(_ lane: Int, at now: Instant) -> Int {
-        let template = lanes[lane].templates[lanes[lane].template]
+        let full = templates[0].recordCount
         if lanes[lane].interval == 0 {
-            return stoppedAt != nil ? 0 : template.fitting(min(recordsLeft, template.recordCount))
+            return stoppedAt != nil ? 0 : templates[0].fitting(min(recordsLeft, full))
         }
         let end = min(now, stoppedAt ?? .distantFuture)
         let elapsed = Double(end.nanoseconds - (startedAt?.nanoseconds ?? 0)) - lanes[lane].offset
         guard elapsed >= 0 else { return 0 }
         let waiting = min(Int(elapsed / lanes[lane].interval) + 1 - lanes[lane].sent, recordsLeft)
-        if waiting >= template.recordCount { return template.recordCount }
+        if waiting >= full { return full }
         let isOld = waiting > 0 && now - due(lane, lanes[lane].sent) >= plan.lingerMs * 1_000_000
         let isLast = waiting > 0 && (waiting == recordsLeft || stoppedAt != nil)
-        return isOld || isLast ? template.fitting(waiting) : 0
+        return isOld || isLast ? templates[0].fitting(waiting) : 0
     }
 
     private func nextDue(at now: Instant) -> Instant? {
@@ -171,7 +168,7 @@ package final class ProduceLoad: ProducingLoad {
         if pausedUntil > now { return pausedUntil }
         guard isReady, plan.recordsPerSecond != nil, flights.count < plan.inFlightMax else { return nil }
         return lanes.indices.map { lane in
-            let full = lanes[lane].templates[lanes[lane].template].recordCount
+            let full = templates[0].recordCount
             return min(
                 due(lane, lanes[lane].sent).adding(milliseconds: plan.lingerMs),
                 due(lane, lanes[lane].sent + full - 1))
@@ -220,11 +217,11 @@ package final class ProduceLoad: ProducingLoad {
             marks.sequence = sequences[place, default: 0]
             sequences[place] = BatchPatch.advance(marks.sequence, by: Int32(count))
         }
-        let batch = lanes[lane].templates[lanes[lane].template].batch(count, marks) { index in
+        let batch = templates[lanes[lane].template].batch(count, marks, lane: lane, keys: lanes[lane].keys, using: &chance) { index in
             interval == 0
                 ? now : Instant(nanoseconds: start + Int64(offset + interval * Double(first + index)))
         }
-        lanes[lane].template = (lanes[lane].template + 1) % lanes[lane].templates.count
+        lanes[lane].template = (lanes[lane].template + 1) % templates.count
         lanes[lane].sent += count
         recordsLeft -= count
         lastToken += 1

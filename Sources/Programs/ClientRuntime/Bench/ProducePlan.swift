@@ -1,4 +1,6 @@
+package import Client
 package import Records
+import Vocabulary
 
 /// What every producer of a run does.
 package struct ProducePlan {
@@ -28,7 +30,35 @@ package struct ProducePlan {
 
     /// `key-00000042`.
     static func key(_ number: Int) -> [UInt8] {
-        let digits = String(number)
-        return Array(("key-" + String(repeating: "0", count: max(0, 8 - digits.count)) + digits).utf8)
+        if number >= 100_000_000 { return Array("key-\(number)".utf8) }
+        var key = Array("key-00000000".utf8)
+        setKey(number, in: &key, at: 0)
+        return key
+    }
+
+    /// Replaces the eight digits of the key that begins at `start`.
+    static func setKey(_ number: Int, in bytes: inout [UInt8], at start: Int) {
+        var rest = number
+        for back in 1...8 {
+            bytes[start + keyDigits - back] = UInt8(ascii: "0") + UInt8(rest % 10)
+            rest /= 10
+        }
+    }
+
+    /// The producers share their payloads and keys, which are slow to generate.
+    @_optimize(none)
+    package func producers(_ count: Int, likeClient: Bool, cluster: Cluster.Settings) -> [BenchClient] {
+        var chance = SeededGenerator(seed: 0)
+        if likeClient {
+            let values = (0..<64).map { _ in payload.fill(recordSize, using: &chance) }
+            return (0..<count).map {
+                .producer(ClientLoad(self, index: $0, values: values, cluster: cluster))
+            }
+        }
+        let templates = (0..<(keys > 0 ? 2 : 4)).map { _ in BatchTemplate(self, using: &chance) }
+        let table = PartitionKeys(keyCount: keys)
+        return (0..<count).map {
+            .producer(ProduceLoad(self, index: $0, templates: templates, keys: table, cluster: cluster))
+        }
     }
 }

@@ -49,11 +49,7 @@ struct BenchProduce: ParsableCommand {
         let names = try topics.prepare(connection)
         let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: false)
         let settings = try connection.settings(clientID: "needletail-bench")
-        let clients = (0..<producing.producers).map { index in
-            BenchClient.producer(
-                producing.likeClient
-                    ? ClientLoad(plan, index: index, cluster: settings) : ProduceLoad(plan, index: index, cluster: settings))
-        }
+        let clients = plan.producers(producing.producers, likeClient: producing.likeClient, cluster: settings)
         let run = try BenchRun(
             kind: "produce", clients: clients, connection: connection, timing: timing, reporting: reporting,
             recordBytes: plan.bytesPerRecord)
@@ -123,10 +119,7 @@ struct BenchEndToEnd: ParsableCommand {
         let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: true)
         var clients = try consuming.clients(connection, names, start: .end, rewinds: false, readsTimes: true)
         let settings = try connection.settings(clientID: "needletail-bench")
-        clients += (0..<producing.producers).map { index in
-            BenchClient.producer(
-                ProduceLoad(plan, index: index, cluster: settings))
-        }
+        clients += plan.producers(producing.producers, likeClient: producing.likeClient, cluster: settings)
         let run = try BenchRun(
             kind: "end-to-end", clients: clients, connection: connection, timing: timing, reporting: reporting,
             recordBytes: plan.bytesPerRecord)

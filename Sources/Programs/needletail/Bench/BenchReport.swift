@@ -10,6 +10,7 @@ extension BenchRun {
         return after.cpuSeconds - before.cpuSeconds
     }
     private var ownCPU: Double { (ownAfter?.cpuSeconds ?? 0) - (ownBefore?.cpuSeconds ?? 0) }
+    private var utilization: ClientUtilization { ClientUtilization(seconds: seconds, cpuSeconds: ownCPU, busySeconds: busySeconds) }
 
     /// - Throws: `ExitCode` 1 when anything failed, after all was printed.
     func report(options: [(String, JSON)]) throws {
@@ -17,6 +18,7 @@ extension BenchRun {
         for (error, count) in final.errors.sorted(by: { $0.key < $1.key }) {
             complain("error: \(error) (count: \(count))")
         }
+        if let warning = utilization.warning { complain("warning: \(warning)") }
         let hasErrors = final.failedRecords > 0 || !final.errors.isEmpty
         try reporting.save(json(options), hasFailed: hasErrors || isInterrupted)
         if isInterrupted { throw ExitCode(130) }
@@ -80,7 +82,7 @@ extension BenchRun {
         result.append(
             (
                 "own",
-                .object([("cpuSeconds", .number(ownCPU)), ("cpuSecondsPerGB", .number(perGigabyte(ownCPU)))])
+                .object([("cpuSeconds", .number(ownCPU)), ("cpuSecondsPerGB", .number(perGigabyte(ownCPU)))] + utilization.fields)
             ))
         let series: Described = [
             ("seconds", timeline.secondsJSON), ("records", timeline.countsJSON(\.records)),
@@ -91,6 +93,8 @@ extension BenchRun {
             ("startedAtMs", .int(startedAtMs)), ("interrupted", .bool(isInterrupted)),
             ("latencyDistribution", final.latencyDistributionJSON), ("series", .object(series)),
         ]
+        result.append(("warmupRecords", .int(Int64(warmupRecords))))
+        result.append(("warnings", .strings(utilization.warning.map { [$0] } ?? [])))
         return .object(result)
     }
 }

@@ -22,6 +22,8 @@ final class BenchRun {
     private(set) var brokerAfter: ProcessSample?
     private(set) var ownBefore: ProcessSample?
     private(set) var ownAfter: ProcessSample?
+    private(set) var busySeconds: Double?
+    private(set) var warmupRecords = 0
     private(set) var isInterrupted = false
     private let loop: BenchLoop
     private var nextProgress = now()
@@ -92,6 +94,8 @@ final class BenchRun {
     }
 
     private func measure() throws {
+        warmupRecords = loop.total(withLatency: false).records
+        let threadBefore = ThreadSample()
         let from = now()
         startedAtMs = wallClock().milliseconds
         loop.measure(from: from)
@@ -104,9 +108,10 @@ final class BenchRun {
         try run(until: limit, "measuring")
         let end = now()
         seconds = Double(end - from) / 1e9
+        if let threadBefore, let after = ThreadSample() { busySeconds = after.busySeconds - threadBefore.busySeconds }
         brokerAfter = try ProcessSample.sum(of: reporting.brokerPid)
         ownAfter = ProcessSample(pid: getpid())
-        measured = loop.total()
+        measured = loop.total(withLatency: false)
         for index in clients.indices {
             if case .consumer = clients[index] { continue }
             driver.with(index) { client, _ in client.stop(at: end) }
@@ -131,9 +136,10 @@ final class BenchRun {
     private func comeHome() throws {
         let limit = now().adding(milliseconds: !isInterrupted ? 10_000 : kind == "queue" ? 2_000 : 0)
         loop.drain(until: limit)
-        final = loop.total()
+        isInterrupted = driver.isInterrupted
+        final = loop.total(withLatency: true)
         timeline.finish(seconds: seconds, records: measured.records, bytes: measured.bytes, failed: final.failedRecords)
-        for client in clients { if case .producer(let load) = client { produced.add(load.tally) } }
+        for client in clients { if case .producer(let load) = client { produced.add(load.tally, withLatency: false) } }
         if showsProgress { writeAll(2, Array("\r\u{1B}[K".utf8)) }
     }
 

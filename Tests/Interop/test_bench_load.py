@@ -1,0 +1,69 @@
+"""The load generator with many producers and keys, its interrupts and its bottleneck warning."""
+
+import json
+import signal
+import subprocess
+import time
+
+import pytest
+from kafka.partitioner.default import murmur2
+
+from broker import Broker, binary, needletail
+
+
+def bench(broker: Broker, topic: str, workload: str) -> tuple[dict, str]:
+    where = ("-b", broker.bootstrap, "--topic", topic, "--create-topic")
+    done = needletail("bench", *workload.split(), *where, "--json=-")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout), done.stderr
+
+
+@pytest.mark.parametrize("mode", ["", "--like-client"])
+def test_many_producers_with_many_keys_deliver_every_record(broker: Broker, topic: str, mode: str) -> None:
+    load = "--producers 50 --keys 100000 --partitions 100 --rate 5000 --records 500"
+    result, _ = bench(broker, topic, f"end-to-end {mode} {load}")
+    assert result["recordsInAll"] == result["recordsAcknowledged"] == 500
+    assert result["latencyMs"]["of"] == "end to end" and result["latencyMs"]["count"] > 0
+
+
+@pytest.mark.parametrize("workload", ["produce", "produce --compression lz4", "end-to-end --compression lz4"])
+def test_prebuilt_batches_carry_the_keys_of_their_partition(broker: Broker, topic: str, workload: str) -> None:
+    load = "--producers 2 --keys 1000 --partitions 3 --records 600 --record-size 8 --batch-bytes 1KiB"
+    bench(broker, topic, f"{workload} {load}")
+    read = ["kcat", "-b", broker.bootstrap, "-C", "-t", topic, "-c", "600", "-f", "%p %k\n"]
+    records = [line.split() for line in subprocess.check_output(read, timeout=30).splitlines()]
+    assert len({key for _, key in records}) > 50
+    for partition, key in records:
+        assert int(key.removeprefix(b"key-")) < 1000
+        assert (murmur2(key) & 0x7FFFFFFF) % 3 == int(partition)
+
+
+def test_a_saturated_client_warns(broker: Broker, topic: str) -> None:
+    # The buffer holds over a million of these records, so the client does not wait for the broker.
+    load = "--record-size 1 --compression gzip --producers 4 --duration 500ms"
+    result, errors = bench(broker, topic, f"produce --like-client {load}")
+    assert result["own"]["bottleneck"] and result["own"]["busyFraction"] >= 0.9
+    assert "the client is the bottleneck" in errors and result["warnings"][0] in errors
+
+
+def test_an_idle_client_does_not_warn_and_counts_the_warmup_separately(broker: Broker, topic: str) -> None:
+    result, errors = bench(broker, topic, "produce --like-client --rate 10 --records 9 --warmup 200ms")
+    assert (result["own"]["bottleneck"], result["warnings"], errors) == (False, [], "")
+    assert result["warmupRecords"] + result["recordsInAll"] == 9
+
+
+@pytest.mark.parametrize(("duration", "pause"), [("10m", 0), ("500ms", 0.3)], ids=["measuring", "draining"])
+def test_sigint_ends_a_run_with_a_result(broker: Broker, topic: str, duration: str, pause: float) -> None:
+    # The fetch never fills, so the run ends with records outstanding.
+    load = "--producers 50 --keys 100000 --rate 100 --fetch-min-bytes 1000000 --fetch-wait-ms 25000 --record-size 8"
+    command = [binary(), "bench", "end-to-end", "-b", broker.bootstrap, "--topic", topic, "--create-topic"]
+    command += [*load.split(), "--warmup=200ms", f"--duration={duration}", "--progress", "--json=-"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            assert "records" in process.stderr.readline()
+            time.sleep(pause)
+            process.send_signal(signal.SIGINT)
+            output, _ = process.communicate(timeout=8)
+        finally:
+            process.kill()
+    assert process.returncode == 130 and json.loads(output)["interrupted"]
