@@ -47,6 +47,15 @@ class Cluster:
     def resident_mb(self) -> float:
         return float(sum(resident_kib(pid) for pid in self.pids) * 1024 / 1e6 / len(self.pids))
 
+    def peak_mb(self) -> float:
+        """The highest resident memory of any broker since `reset_peak_memory`."""
+        statuses = "".join(Path(f"/proc/{pid}/status").read_text() for pid in self.pids)
+        return max(int(kib) for kib in re.findall(r"VmHWM:\s*(\d+)", statuses)) * 1024 / 1e6
+
+    def reset_peak_memory(self) -> None:
+        for pid in self.pids:
+            Path(f"/proc/{pid}/clear_refs").write_text("5")
+
 
 def free_ports() -> Iterator[int]:
     """Below the range of outgoing connections, which could take a port before its broker does."""
@@ -59,7 +68,7 @@ def free_ports() -> Iterator[int]:
         yield port
 
 
-def write_properties(directory: Path, brokers: int, is_kafka: bool) -> tuple[list[Path], str]:
+def write_properties(directory: Path, brokers: int, is_kafka: bool, extra: dict[str, str]) -> tuple[list[Path], str]:
     ports = free_ports()
     nodes = [(node, next(ports), next(ports)) for node in range(1, brokers + 1)]
     shared = {
@@ -83,16 +92,16 @@ def write_properties(directory: Path, brokers: int, is_kafka: bool) -> tuple[lis
         if not is_kafka:
             own["http.listener"] = f"127.0.0.1:{next(ports)}"
         files.append(directory / f"{node}.properties")
-        files[-1].write_text("".join(f"{name}={value}\n" for name, value in (shared | own).items()))
+        files[-1].write_text("".join(f"{name}={value}\n" for name, value in (shared | own | extra).items()))
     return files, ",".join(f"127.0.0.1:{port}" for _, port, _ in nodes)
 
 
 @contextmanager
-def started(program: Path, brokers: int, directory: Path) -> Iterator[Cluster]:
-    """`program` is a needletail binary, or the directory of a Kafka distribution."""
+def started(program: Path, brokers: int, directory: Path, extra: dict[str, str] | None = None) -> Iterator[Cluster]:
+    """`program` is a needletail binary, or the directory of a Kafka distribution. `extra` has broker properties."""
     directory.mkdir()
     is_kafka = program.is_dir()
-    files, bootstrap = write_properties(directory, brokers, is_kafka)
+    files, bootstrap = write_properties(directory, brokers, is_kafka, extra or {})
     # Without the JMX agent, which would listen on every interface.
     environments = [os.environ | {"LOG_DIR": f"{file}.logs", "KAFKA_JMX_OPTS": " "} for file in files]
     start: list[str | Path]
