@@ -239,7 +239,7 @@ def print_table(shape: str, runs: list[Run]) -> None:
             if len(values) > 1 and column in ("MB/s", "p99 ms", FSYNC_P99):
                 cells[-1] += f" ({number(min(values))} to {number(max(values))})"
         counts = {
-            "client-bound": sum(run.result["own"]["bottleneck"] for run in rounds),
+            "client-bound": sum(run.result["clientBottleneck"] for run in rounds),
             "failed": sum(run.has_failed for run in rounds),
         }
         notes = ", ".join(f"{note} in {count} of {len(rounds)}" for note, count in counts.items() if count)

@@ -42,13 +42,13 @@ def test_a_saturated_client_warns(broker: Broker, topic: str) -> None:
     # The buffer holds over a million of these records, so the client does not wait for the broker.
     load = "--record-size 1 --compression gzip --producers 4 --duration 500ms"
     result, errors = bench(broker, topic, f"produce --like-client {load}")
-    assert result["own"]["bottleneck"] and result["own"]["busyFraction"] >= 0.9
+    assert result["clientBottleneck"] and result["own"]["busyFraction"] >= 0.9
     assert "the client is the bottleneck" in errors and result["warnings"][0] in errors
 
 
 def test_an_idle_client_does_not_warn_and_counts_the_warmup_separately(broker: Broker, topic: str) -> None:
     result, errors = bench(broker, topic, "produce --like-client --rate 10 --records 9 --warmup 200ms")
-    assert (result["own"]["bottleneck"], result["warnings"], errors) == (False, [], "")
+    assert (result["clientBottleneck"], result["warnings"], errors) == (False, [], "")
     assert result["warmupRecords"] + result["recordsInAll"] == 9
 
 

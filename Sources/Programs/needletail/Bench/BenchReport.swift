@@ -82,7 +82,7 @@ extension BenchRun {
         result.append(
             (
                 "own",
-                .object([("cpuSeconds", .number(ownCPU)), ("cpuSecondsPerGB", .number(perGigabyte(ownCPU)))] + utilization.fields)
+                .object([("cpuSeconds", .number(ownCPU)), ("cpuSecondsPerGB", .number(perGigabyte(ownCPU))), ("busyFraction", .number(utilization.busyFraction))])
             ))
         let series: Described = [
             ("seconds", timeline.secondsJSON), ("records", timeline.countsJSON(\.records)),
@@ -94,6 +94,7 @@ extension BenchRun {
             ("latencyDistribution", final.latencyDistributionJSON), ("series", .object(series)),
         ]
         result.append(("warmupRecords", .int(Int64(warmupRecords))))
+        result.append(("clientBottleneck", .bool(utilization.isBottleneck)))
         result.append(("warnings", .strings(utilization.warning.map { [$0] } ?? [])))
         return .object(result)
     }

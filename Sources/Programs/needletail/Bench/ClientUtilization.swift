@@ -1,14 +1,12 @@
-import ClientRuntime
-
 /// How busy the load generator's only thread was. If it is never idle, it is not waiting for the broker.
 struct ClientUtilization {
     private static let bottleneckFraction: Double = 0.9
     /// A shorter run may do nothing but fill its buffers.
     private static let minimumSeconds: Double = 0.5
 
-    private let busyFraction: Double
+    let busyFraction: Double
     private let cpuFraction: Double
-    private let isBottleneck: Bool
+    let isBottleneck: Bool
 
     /// - Parameter busySeconds: includes waiting for a core. Nil if unknown.
     init(seconds: Double, cpuSeconds: Double, busySeconds: Double?) {
@@ -16,8 +14,6 @@ struct ClientUtilization {
         cpuFraction = min(busyFraction, cpuSeconds / seconds)
         isBottleneck = seconds >= Self.minimumSeconds && busyFraction >= Self.bottleneckFraction
     }
-
-    var fields: Described { [("busyFraction", .number(busyFraction)), ("bottleneck", .bool(isBottleneck))] }
 
     var warning: String? {
         guard isBottleneck else { return nil }
