@@ -21,6 +21,7 @@ struct FetchPipeline {
     private var roundTripMs: Int64?
     private var period: (end: Instant, latencyMinMs: Int64, hasLarge: Bool)?
     private var sentAt: Instant = Instant(nanoseconds: 0)
+    private var reducedAt: Instant = Instant(nanoseconds: .min)
     private var activeUntil: Instant = Instant(nanoseconds: 0)
 
     func isPacing(at now: Instant) -> Bool { roundTripMs ?? 0 >= Self.distantFromMs && now < activeUntil }
@@ -43,10 +44,14 @@ struct FetchPipeline {
     mutating func received(recordBytes: Int, requestedAt: Instant, now: Instant) {
         let (latencyMs, isLarge) = (now.milliseconds(since: requestedAt), recordBytes >= Self.largeBytes)
         let roundTripMs = estimateRoundTrip(latencyMs, isLarge: isLarge, now: now)
-        if latencyMs <= min(2 * roundTripMs + 10, Self.latencyMaxMs) {
-            if isPacing(at: now) { depth = min(depth + 1, Self.depthRange.upperBound) }
-        } else if isLarge {
-            depth = max(depth - 1, Self.depthRange.lowerBound)
+        let targetMs = min(2 * roundTripMs + 10, Self.latencyMaxMs)
+        // Requests from before a reduction say nothing about the new depth.
+        if requestedAt > reducedAt, latencyMs <= targetMs, isPacing(at: now) {
+            depth = min(depth + 1, Self.depthRange.upperBound)
+        } else if requestedAt > reducedAt, latencyMs > targetMs, isLarge {
+            depth = max(
+                min(depth * 3 / 4, depth * Int(targetMs) / Int(latencyMs)), Self.depthRange.lowerBound)
+            reducedAt = now
         }
         if recordBytes > 0 {
             activeUntil = now.adding(milliseconds: 100 + min(2 * roundTripMs, Self.latencyMaxMs))
