@@ -124,7 +124,7 @@ extension Producer {
 
     /// Gives up what is older than the delivery timeout and not in flight; what is in flight ends by its request.
     mutating func expire(_ effects: inout [Effect], view: ClusterView, at now: Instant) {
-        for index in lanes.indices {
+        for index in activeLanes {
             let late = lanes[index].sealed.prefix {
                 $0.createdAt.adding(milliseconds: settings.deliveryTimeoutMs) <= now
             }

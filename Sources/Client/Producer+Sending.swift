@@ -3,17 +3,14 @@ import Vocabulary
 /// What is sent when.
 extension Producer {
     mutating func send(_ effects: inout [Effect], view: ClusterView, at now: Instant) {
-        for index in lanes.indices {
-            guard let open = lanes[index].open else { continue }
-            if isFlushing || open.openedAt.adding(milliseconds: settings.lingerMs) <= now { seal(index) }
-        }
-        guard lanes.contains(where: { !$0.sealed.isEmpty }), isIdentityReady(&effects, at: now) else {
+        for index in activeLanes where isFlushing || lingerEnd(of: index) <= now { seal(index) }
+        guard activeLanes.contains(where: { !lanes[$0].sealed.isEmpty }), isIdentityReady(&effects, at: now) else {
             return
         }
         var leaderless = false
         var byBroker: [BrokerID: [Int]] = [:]
-        for step in lanes.indices {
-            let index = (firstLane + step) % lanes.count
+        for step in activeLanes.indices {
+            let index = activeLanes[(firstLane + step) % activeLanes.count]
             guard !lanes[index].sealed.isEmpty else { continue }
             let leader = view[lanes[index].place]?.leader ?? .none
             if leader == .none { leaderless = true } else { byBroker[leader, default: []].append(index) }
@@ -29,6 +26,12 @@ extension Producer {
         if leaderless { effects.append(.refreshMetadata) }
     }
 
+    /// A batch keeps growing while an earlier one waits, since it could not be sent anyway.
+    private func lingerEnd(of index: Int) -> Instant {
+        guard lanes[index].sealed.isEmpty, let openedAt = lanes[index].open?.openedAt else { return .distantFuture }
+        return openedAt.adding(milliseconds: settings.lingerMs)
+    }
+
     /// Without idempotence two batches of a partition in flight could be swapped by a retry: then only one at a time.
     private var laneInFlightMax: Int {
         settings.isIdempotent || settings.acks == 0 ? settings.inFlightMax : 1
@@ -42,6 +45,7 @@ extension Producer {
         var batches: [(lane: Int, serial: Int)] = []
         var bytes = 0
         for index in candidates {
+            if lingerEnd(of: index) <= now { seal(index) }
             // No copy of the lane is kept: it would make `takeFirst` copy all that waits there.
             guard maySend(index, behind: bytes, at: now) else { continue }
             let place = lanes[index].place
@@ -126,11 +130,11 @@ extension Producer {
 
     func nextDue(at now: Instant) -> Instant? {
         var due = Instant.distantFuture
-        for lane in lanes {
-            if let open = lane.open { due = min(due, open.openedAt.adding(milliseconds: settings.lingerMs)) }
-            if let first = lane.sealed.first {
+        for index in activeLanes {
+            due = min(due, lingerEnd(of: index))
+            if let first = lanes[index].sealed.first {
                 due = min(due, first.createdAt.adding(milliseconds: settings.deliveryTimeoutMs))
-                if let at = lane.notBefore, at > now { due = min(due, at) }
+                if let at = lanes[index].notBefore, at > now { due = min(due, at) }
             }
         }
         if identity == .none, let at = identityNotBefore, at > now { due = min(due, at) }

@@ -85,6 +85,8 @@ package struct Producer: Sendable {
     package let settings: Settings
     package internal(set) var bufferedBytes = 0
     var lanes: [ProducerLane] = []
+    /// The lanes that have records. A step visits only these.
+    var activeLanes: [Int] = []
     var laneOf: [TopicPartition: Int] = [:]
     var requests: [Int: Request] = [:]
     var inFlightOf: [BrokerID: Int] = [:]
@@ -102,7 +104,10 @@ package struct Producer: Sendable {
     }
 
     /// Nothing is waiting and nothing in flight.
-    package var isEmpty: Bool { lanes.allSatisfy(\.isEmpty) }
+    package var isEmpty: Bool { activeLanes.isEmpty }
+
+    /// The cost of a step grows with it.
+    package var activePartitionCount: Int { activeLanes.count }
 
     /// Takes a record in; `id` comes back in the report.
     package mutating func append(
@@ -115,6 +120,7 @@ package struct Producer: Sendable {
             record.partition ?? partitioner.choose(topic: name, topic, key: record.key, bytes: bytes)
         guard topic.partitions.indices.contains(Int(number)) else { return .unknownPlace }
         let index = lane(of: TopicPartition(topic: name, partition: number))
+        if lanes[index].isEmpty { activeLanes.append(index) }
         // One that does not fit closes the batch before it; one too large for any batch goes alone.
         if let open = lanes[index].open, open.builder.sizeInBytes + bytes > settings.batchBytes {
             seal(index)
@@ -153,6 +159,7 @@ package struct Producer: Sendable {
         }
         expire(&effects, view: view, at: now)
         send(&effects, view: view, at: now)
+        activeLanes.removeAll { [lanes] in lanes[$0].isEmpty }
         if isEmpty { isFlushing = false }
         if let due = nextDue(at: now) { effects.append(.wake(at: due)) }
         return effects

@@ -66,6 +66,16 @@ final class ProducerTests {
         }
     }
 
+    @Test func `a batch grows past its linger while an earlier one waits`() {
+        for id in 1...3 {
+            append(id, bytes: 1)
+            _ = step(.woke, at: 0)
+        }
+        let tokens = step(.producerID(7, epoch: 0), at: 1).tokens + step(.woke, at: 1).tokens
+        #expect(tokens.flatMap { step(.answered(token: $0, answer(.none)), at: 2).ids } == [[1], [2, 3]])
+        #expect(producer.isEmpty)
+    }
+
     @Test func `a producer id is asked for once, then sequences count up`() {
         append(1)
         #expect(step(.woke, at: 0).asksIdentity)

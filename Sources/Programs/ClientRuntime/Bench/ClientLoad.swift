@@ -111,7 +111,7 @@ package final class ClientLoad: ProducingLoad {
 
     private func handIn(at now: Instant) {
         let time = wallClock()
-        for _ in 0..<min(due(at: now), Self.recordsAtOnce) {
+        for _ in 0..<min(due(at: now), max(Self.recordsAtOnce, client.producer.activePartitionCount)) {
             let key = plan.keys > 0 ? ProducePlan.key(Int.random(in: 0..<plan.keys, using: &chance)) : nil
             var value = values[accepted % values.count]
             if plan.stampsTimes {
