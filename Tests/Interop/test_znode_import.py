@@ -155,6 +155,7 @@ A, B, C = create(1, "/a"), create(2, "/b"), create(3, "/c")
         ({"log.1": log(A, B[:8] + i32(1 << 30) + B[12:], C)}, "corrupt at byte"),
         ({"log.1": log(A), "snapshot.1": snapshot([znode("/a", 1), znode("/b", 2)])}, "reached 0x2"),
         ({"log.1": log(A), "snapshot.9": b"ZK"}, "reached 0x9"),
+        ({"log.1": log(A, create(EPOCH + 1, "/b")), "snapshot.9": b"ZK"}, "gap"),
         ({"log.1": log(A), "snapshot.1": snapshot([znode("/a", 1, acl=7)])}, "/a has no ACL"),
     ],
 )
@@ -164,6 +165,17 @@ def test_an_incomplete_source_needs_consent(shared, tmp_path, files, message):
     tool(shared, "import", tmp_path, "--allow-data-loss", "--dry-run")
     with superuser(shared.servers[0]) as session:
         assert not session.exists("/a") and not session.exists("/b")
+
+
+def test_neither_idle_exports_nor_a_high_zxid_prevent_a_backup(new_cluster, tmp_path):
+    cluster, zxid = new_cluster(1).start(), (1 << 54) - EPOCH + 1
+    tool(cluster, "import", written(tmp_path, {"snapshot.0": snapshot(), f"log.{zxid:x}": log(create(zxid, "/a"))}))
+    idle = [connect(cluster.servers[0]) for _ in range(4)]
+    idle[0].create("/large", bytes(400_000))
+    for session in idle:
+        session.good(20_002, i32(0))
+    tool(cluster, "export", tmp_path / "backup")
+    assert tool(new_cluster(1).start(), "import", tmp_path / "backup")["imported"] == 2
 
 
 def test_collisions_need_consent_and_are_never_overwritten(shared, tmp_path):

@@ -33,9 +33,9 @@ struct ZnodeTransfer {
             case .failure(.unimplemented):
                 throw Failure.failed(
                     "the server is not a Needletail release with znode import and export; check --zookeeper")
-            case .failure(.badVersion): throw Failure.unavailable("connection lost; run the command again")
-            case .failure(.throttledOp):
-                throw Failure.unavailable("the broker is serving too many exports; try again later")
+            case .failure(.badVersion):
+                throw Failure.unavailable(
+                    "the connection was lost, or other exports displaced this one; run the command again")
             case let reply: throw ZnodeText.unexpected(reply, "/")
             }
         }
