@@ -25,7 +25,9 @@ enum ZooKeeperModeCheck {
             return "a topic has several replicas"
         }
         if connect.value.contains(",") { return "ZooKeeper has several servers" }
-        if properties["broker.rack"] != nil { return "broker.rack is set" }
+        if properties["broker.rack"] != nil, properties["broker.id"] == nil {
+            return "it has a rack, but no broker.id"
+        }
         if let id = properties["broker.id"] ?? properties["node.id"],
             let sign = sign(ofID: id, in: properties)
         {
