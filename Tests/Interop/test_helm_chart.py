@@ -80,6 +80,12 @@ def test_properties_reach_the_broker_unchanged_and_more_replicas_keep_the_voters
     assert report["logDirs"] == [str(tmp_path)]
 
 
+def test_lists_keep_the_entries_that_the_brokers_need():
+    secured = {"tls": {"secret": "tls"}, "sasl": {"secret": "users"}, "external": {"addresses": ADDRESSES}}
+    rendered = helm.render(secured | {"config": {"super.users": "User:ann", "config.providers": "file,env"}})
+    assert '"User:broker;User:admin;User:ann"' in rendered and '"env,file"' in rendered
+
+
 def test_the_network_policy_opens_only_the_ports_that_have_peers():
     manifest = StatefulSet(helm.render({"networkPolicy": {"enabled": True, "http": []}}))
     [policy] = manifest.of_kind("NetworkPolicy")

@@ -46,7 +46,16 @@
 {{ toYaml . }}
 {{- end }}
 
-{{- range $name, $value := mergeOverwrite (include "needletail.properties" . | fromYaml) .Values.config }}
+{{- $own := include "needletail.properties" . | fromYaml }}
+{{- $all := mergeOverwrite (deepCopy $own) .Values.config }}
+{{- /* The brokers depend on the chart's entries in these lists. */}}
+{{- range $name, $separator := dict "super.users" ";" "config.providers" "," }}
+{{- if hasKey $own $name }}
+{{- $entries := concat (get $own $name | splitList $separator) (get $all $name | splitList $separator) }}
+{{- $_ := set $all $name ($entries | compact | uniq | join $separator) }}
+{{- end }}
+{{- end }}
+{{- range $name, $value := $all }}
 - name: KAFKA_{{ $name | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
   {{- /* Without toJson, 604800000 would become 6.048e+08. The broker reads a backslash as an escape. */}}
   value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "\\" "\\\\" | quote }}
