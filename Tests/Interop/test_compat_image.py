@@ -113,8 +113,8 @@ def test_scram_users_come_from_a_launch_step_and_from_kafka_configs(image, tmp_p
         container.shell(login.format("ann", "one"))
         for user in ("ann", "bob"):
             entity = f"--entity-type users --entity-name {user}"
-            container.shell(f"kafka-configs {AT} --alter {entity} --add-config 'SCRAM-SHA-512=[password=t=o]'")
-            container.shell(login.format(user, "t=o"))
+            container.shell(f"kafka-configs {AT} --alter {entity} --add-config 'SCRAM-SHA-512=[password=t=o,p]'")
+            container.shell(login.format(user, "t=o,p"))
         container.failure(login.format("ann", "one"))
 
 
@@ -188,6 +188,13 @@ def test_a_group_consumes_and_is_reset_only_with_execute(kafka):
         assert kafka.shell(f"{group} --describe").splitlines()[-1].split() == row.split()
     listing = f"kafka-consumer-groups {AT} --list"
     assert kafka.shell(f"{listing}; {group} --delete >/dev/null; {listing}") == "g\n"
+
+
+def test_a_consumer_waits_for_its_topic(kafka):
+    consume = f"kafka-console-consumer {AT} --topic later"
+    assert kafka.shell(f"{consume} --timeout-ms 1") == ""
+    produce = f"until [ -s said ]; do sleep 0.1; done; echo first | kafka-console-producer {AT} --topic later"
+    assert kafka.shell(f"({produce}) & {consume} --max-messages 1 2>said") == "first\n"
 
 
 def test_a_consumer_with_a_timeout_prints_every_byte_and_reports_errors(kafka):
