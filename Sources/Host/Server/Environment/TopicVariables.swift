@@ -32,13 +32,13 @@ enum TopicVariables {
         func field(_ index: Int) -> String? {
             index < fields.count && !fields[index].isEmpty ? fields[index] : nil
         }
-        guard fields.count <= 4, TopicName.problem(fields[0]) == nil,
+        guard TopicName.problem(fields[0]) == nil,
             let partitions = Int32(field(1) ?? "-1"),
             let replicas = Int16(field(2) ?? "-1"), partitions != 0, replicas != 0
         else { return nil }
         var topic = NewTopic(name: fields[0], partitionCount: partitions, replicationFactor: replicas)
         if let policy = field(3) { topic.configs.append(("cleanup.policy", policy)) }
-        for word in words.dropFirst() where word != "--config" {
+        for word in fields.dropFirst(4) + words.dropFirst() where word != "--config" {
             let parts = String(word.trimmingPrefix("--config=")).exact.split(separator: "=", maxSplits: 1)
             guard parts.count == 2 else { return nil }
             topic.configs.append((parts[0], parts[1]))
