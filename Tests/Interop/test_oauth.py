@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from broker import Broker, eventually
+from broker import Broker, eventually, needletail
 from certificates import Authority
 from cluster import Cluster, logged, refused_start
 from identity_provider import AUDIENCE, CLIENT_ID, CLIENT_SECRET, ISSUER, IdentityProvider, SigningKey
@@ -88,6 +88,7 @@ def test_the_keys_follow_a_file(tmp_path, provider, server):
     file, old = tmp_path / "keys.json", provider.keys[0].token("alice")
     file.write_bytes(provider.key_set())
     server.properties["sasl.oauthbearer.jwks.endpoint.url"] = f"file:{file}"
+    assert needletail("config", "check", server.write_properties()).returncode == 0
     assert accepts(server.start(), old)
     provider.keys = [SigningKey(tmp_path, "first")]
     new = provider.keys[0].token("alice")
@@ -97,6 +98,7 @@ def test_the_keys_follow_a_file(tmp_path, provider, server):
     file.write_text('{"keys":[]}')
     eventually(lambda: logged(server, "every token is refused"), what="the empty set")
     assert not accepts(server, new)
+    assert needletail("config", "check", server.write_properties()).returncode == 1
 
 
 def test_the_keys_survive_failed_refreshes(tmp_path, provider, server):

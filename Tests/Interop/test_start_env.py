@@ -197,13 +197,14 @@ def test_bitnami_variables_create_users_and_require_client_certificates(containe
 
 
 def test_a_zookeeper_era_container_starts_with_its_topics(container):
-    topics = '"orders:3:1, table:1:1:compact:retention.ms=88888 --config=segment.ms=77777,bad:x"'
+    topics = '"orders:3:1:compact,delete, table:1:1:compact:retention.ms=88888 --config=segment.ms=77777,bad:x"'
     node = container(ADVERTISED_HOST_NAME="localhost", CREATE_TOPICS=topics, CLUSTER_ID="'c2hvcA=='")
     node.variables["KAFKA_ZOOKEEPER_CONNECT"] = f"127.0.0.1:{free_port()}"
     for _ in range(2):
         metadata = Client(node.restart().address).call("Metadata", 12, topics=None)
         assert {t["name"]: len(t["partitions"]) for t in metadata["topics"]} == {"orders": 3, "table": 1}
         assert (metadata["clusterId"], metadata["brokers"][0]["host"]) == ("c2hvcA==", "localhost")
+    assert "compact,delete" in node.run("topic", "describe", "orders")
     described = node.run("topic", "describe", "table")
     assert "compact" in described and "77777" in described and "88888" in described
     assert "a cluster of its own" in node.log() and "'bad:x' is not created" in node.log()

@@ -174,6 +174,7 @@ def test_neither_idle_exports_nor_a_high_zxid_prevent_a_backup(new_cluster, tmp_
     idle[0].create("/large", bytes(400_000))
     for session in idle:
         session.good(20_002, i32(0))
+    tool(cluster, "export", "-", code=64)
     tool(cluster, "export", tmp_path / "backup")
     assert tool(new_cluster(1).start(), "import", tmp_path / "backup")["imported"] == 2
 

@@ -139,6 +139,12 @@ package struct ConfigReport {
                 SettingsProblem(place: properties.property($0.place)?.place ?? "default", message: "\($0)")
             }
         }
+        for source in settings.saslServices.keySets {
+            do { try source.checkFile() } catch {
+                errors.append(
+                    SettingsProblem(place: "sasl.oauthbearer.jwks.endpoint.url", message: "\(error)"))
+            }
+        }
         warnings += collected.values.withLock { $0 }.map { SettingsProblem(place: "security", message: $0) }
     }
 

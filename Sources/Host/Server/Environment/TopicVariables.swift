@@ -16,6 +16,14 @@ enum TopicVariables {
         }) {
             let words = entry.split(whereSeparator: \.isWhitespace).map(String.init)
             if words.isEmpty { continue }
+            // The comma of "compact,delete" does not begin another topic.
+            if ["compact", "delete"].contains(entry), let last = topics.last?.configs.last,
+                last.name == "cleanup.policy"
+            {
+                topics[topics.count - 1].configs.removeLast()
+                topics[topics.count - 1].configs.append((last.name, "\(last.value ?? ""),\(entry)"))
+                continue
+            }
             guard let topic = topic(words) else {
                 properties.warn(
                     variable.name,

@@ -41,6 +41,11 @@ final class KeySetSource: Sendable {
         try refresher.start(load, onFailure: onFailure)
     }
 
+    /// Reads a key set in a file, and contacts no server.
+    func checkFile() throws(OAuthError) {
+        if case .file = settings.endpoint { _ = try replaceKeys(with: fetch()) }
+    }
+
     func stop() { refresher.stop() }
 
     /// - Returns: whether the key ids have changed.

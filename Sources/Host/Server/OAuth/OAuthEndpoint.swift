@@ -33,7 +33,9 @@ package enum OAuthEndpoint: Equatable, Sendable, CustomStringConvertible {
     static let bytesMax: Int = 1 << 20
 
     package init(_ url: String) throws(OAuthError) {
-        let invalid = OAuthError("expected a URL that starts with https://, http:// or file:/")
+        let invalid = OAuthError(
+            "expected a URL that starts with https://, http:// or file:/, with special characters percent-encoded"
+        )
         guard let parsed = evhttp_uri_parse(url) else { throw invalid }
         defer { evhttp_uri_free(parsed) }
         func text(_ part: UnsafePointer<CChar>?) -> String? { part.map { String(cString: $0) } }

@@ -30,7 +30,7 @@ struct ZooKeeperModeAdvice {
     func problems(signOfCluster: String) -> [SettingsProblem] {
         let first =
             "Needletail does not use an external ZooKeeper, and this broker may be one of several (\(signOfCluster)). "
-            + "Remove 'zookeeper.connect', and set:"
+            + "Remove '\(spelled("zookeeper.connect"))', and set:"
         let lines = (quorumLines + securityLines).map { "    " + $0 } + notes
         return [SettingsProblem(place: place, message: first)]
             + lines.map { SettingsProblem(place: "", message: $0) }
@@ -103,14 +103,16 @@ struct ZooKeeperModeAdvice {
             prefix == nil
             ? "run 'needletail format FILE --cluster-id ID' on each" : "give all the same CLUSTER_ID"
         var notes = [
-            "That runs a single broker. For a cluster, give each broker its own \(spelled("node.id")) and a CONTROLLER address "
+            "That runs a single broker, whose replication factors must be 1. For a cluster, give each broker its own \(spelled("node.id")) and a CONTROLLER address "
                 + "that the others can reach\(securityProtocol.usesTLS ? " and its certificate names" : ""), list them all in "
                 + "\(spelled("controller.quorum.voters")) (1@a:\(port),2@b:\(port),3@c:\(port)), and \(formatting)."
         ]
         if let mechanism, mechanism.hasPrefix("SCRAM") {
             notes.append(
                 "Users in ZooKeeper are not copied. Create the brokers' user with "
-                    + "'needletail format --add-scram \(mechanism)=[name=USER,password=PASSWORD]' before the first start."
+                    + "'needletail format FILE --cluster-id ID --add-scram \(mechanism)=[name=USER,password=PASSWORD]' before the first start"
+                    + (prefix == nil
+                        ? "." : ", or with KAFKA_INTER_BROKER_USER and KAFKA_INTER_BROKER_PASSWORD.")
             )
         }
         if let interBroker, mechanism != nil,

@@ -18,6 +18,10 @@ struct ZnodeExport: ParsableCommand {
     @OptionGroup var options: ZnodeOptions
     @Option(help: "Output format.") var format = ZnodeFormat.text
 
+    func validate() throws {
+        if file == "-" { throw ValidationError("A backup cannot go to standard output. Name a file.") }
+    }
+
     func run() throws {
         do { try export() } catch let error as ArchiveError { throw Failure.failed("\(error)") }
     }
