@@ -9,6 +9,7 @@ from confluent_kafka import Producer
 import isolated_reader
 import totals
 from broker import eventually, needletail
+from share_wire import call
 from wire import LIST_OFFSETS, Connection, string
 
 OFFSET_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER = 78, 6
@@ -21,7 +22,14 @@ def latest_offset_error(server, topic):
     return struct.unpack_from(">h", response, 16 + len(string(topic)))[0]
 
 
-def test_readers_wait_for_the_high_watermark_of_a_new_leader(new_cluster):
+def delete_records(server, topic, before):
+    topics = [{"name": topic, "partitions": [{"partitionIndex": 0, "offset": before}]}]
+    result = call(server, "DeleteRecords", 2, topics=topics, timeoutMs=20_000)["topics"][0]["partitions"][0]
+    return result["errorCode"], result["lowWatermark"]
+
+
+@pytest.mark.parametrize("deletes", [False, True])
+def test_requests_wait_for_the_high_watermark_of_a_new_leader(new_cluster, deletes):
     cluster = new_cluster(3, {"broker.session.timeout.ms": 60_000}).start()
     new_leader = cluster.servers[2]
     cluster.create("t1", [[3, 1, 2]])
@@ -46,14 +54,20 @@ def test_readers_wait_for_the_high_watermark_of_a_new_leader(new_cluster):
             if error == 0:
                 pytest.skip("the machine stalled, so the follower learned the high watermark before the election")
             assert error == OFFSET_NOT_AVAILABLE
-            reads = [
-                pool.submit(lambda: needletail("consume", topic, "-b", bootstrap).stdout),
-                pool.submit(isolated_reader.read, "librdkafka", "read_committed", bootstrap, [topic]),
-                pool.submit(totals.read_totals, bootstrap, topic, 0),
-            ]
+            if deletes:
+                reads = [pool.submit(delete_records, new_leader, topic, before) for before in (1, -1)]
+            else:
+                reads = [
+                    pool.submit(lambda: needletail("consume", topic, "-b", bootstrap).stdout),
+                    pool.submit(isolated_reader.read, "librdkafka", "read_committed", bootstrap, [topic]),
+                    pool.submit(totals.read_totals, bootstrap, topic, 0),
+                ]
             assert not wait(reads, timeout=2).done
         finally:
             old_leader.resume()
+    if deletes:
+        assert [read.result() for read in reads] == [(0, 1), (0, 1)]
+        return
     printed, records, total = (read.result() for read in reads)
     assert (printed, total) == ("7\n", {b"key": 7})
     assert [record.value for record in records[topic]] == [b"7"]

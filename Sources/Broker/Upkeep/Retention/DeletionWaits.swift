@@ -12,10 +12,11 @@ struct DeletionWaits {
 
     /// A request that has not begun: the records that it deletes are acknowledged but still above the high watermark.
     struct SyncWait {
-        var syncs: [PendingFsync]
+        /// Each waits for an fsync, or for the followers of a new leader.
+        var pending: [(partition: TopicPartition, isPending: () -> Bool)]
         let deadline: Instant
-        /// Receives the fsyncs that are still pending at the deadline.
-        let resume: ([PendingFsync]) -> Void
+        /// Receives the partitions that are still pending at the deadline.
+        let resume: ([TopicPartition]) -> Void
     }
 
     private var waits: [Wait] = []
@@ -29,8 +30,8 @@ struct DeletionWaits {
 
     mutating func takeResumable(at now: Instant) -> [SyncWait] {
         if syncWaits.isEmpty { return [] }
-        for index in syncWaits.indices { syncWaits[index].syncs.removeAll { !$0.isPending() } }
-        func isOver(_ wait: SyncWait) -> Bool { wait.syncs.isEmpty || now >= wait.deadline }
+        for index in syncWaits.indices { syncWaits[index].pending.removeAll { !$0.isPending() } }
+        func isOver(_ wait: SyncWait) -> Bool { wait.pending.isEmpty || now >= wait.deadline }
         defer { syncWaits.removeAll(where: isOver) }
         return syncWaits.filter(isOver)
     }

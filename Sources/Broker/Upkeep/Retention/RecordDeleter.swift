@@ -34,29 +34,42 @@ package final class RecordDeleter {
         completion: @escaping ([Outcome]) -> Void
     ) {
         let topology = loop.broker.topology.current()
-        let syncs: [PendingFsync] = deletions.compactMap { deletion in
+        let pending: [(partition: TopicPartition, isPending: () -> Bool)] = deletions.compactMap { deletion in
             guard case .success(let target) = target(of: deletion, in: topology),
                 let topic = topology.topic(id: target.partition.topicID)
             else { return nil }
             let end = deletion.offset == -1 ? nil : Offset(deletion.offset)
-            return PendingFsync(of: target.partition, inSyncMin: topic.config.minInSyncReplicas, upTo: end)
+            let sync = PendingFsync(
+                of: target.partition, inSyncMin: topic.config.minInSyncReplicas, upTo: end)
+            let isPending = {
+                sync?.isPending() == true || Self.isHighWatermarkStale(target.partition, for: end)
+            }
+            return isPending() ? (deletion.partition, isPending) : nil
         }
-        if syncs.isEmpty { return start(deletions, stalled: [], deadline, completion) }
+        if pending.isEmpty { return start(deletions, stalled: [], deadline, completion) }
         // Kafka succeeds here with any timeout, including 0.
         let waitMs = min(max(timeoutMs, PendingFsync.waitMaxMs), Self.syncWaitMaxMs)
         waits.add(
-            DeletionWaits.SyncWait(syncs: syncs, deadline: loop.now.adding(milliseconds: Int64(waitMs))) {
+            DeletionWaits.SyncWait(pending: pending, deadline: loop.now.adding(milliseconds: Int64(waitMs))) {
                 [unowned self] stalled in
-                start(deletions, stalled: Set(stalled.map(\.partition.id)), deadline, completion)
+                start(deletions, stalled: Set(stalled), deadline, completion)
             })
     }
 
+    /// Until its followers have fetched, a new leader's high watermark may be below acknowledged records (KIP-207).
+    private static func isHighWatermarkStale(_ partition: Partition, for end: Offset?) -> Bool {
+        guard let bounds = try? partition.bounds(currentEpoch: .unknown), bounds.isBehindItsPast else {
+            return false
+        }
+        return end.map { $0 > bounds.highWatermark && $0 <= partition.logEnd } ?? true
+    }
+
     func advance() {
-        for wait in waits.takeResumable(at: loop.now) { wait.resume(wait.syncs) }
+        for wait in waits.takeResumable(at: loop.now) { wait.resume(wait.pending.map(\.partition)) }
         for (wait, errors) in waits.takeEnded(at: loop.now) { wait.finish(errors) }
     }
 
-    /// - Parameter stalled: the partitions whose fsync did not complete in time. Nothing is deleted from them.
+    /// - Parameter stalled: the partitions whose high watermark did not move in time. Nothing is deleted from them.
     @_optimize(none)
     private func start(
         _ deletions: [Deletion], stalled: Set<TopicPartition>, _ deadline: Instant,
