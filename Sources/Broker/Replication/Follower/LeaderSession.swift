@@ -5,7 +5,7 @@ import Vocabulary
 
 /// What one loop copies from one leader, and what that is to be asked next.
 ///
-/// A fetch session (KIP-227) whose requests overlap. The leader sends no record twice: it waits until a partition is named again, or
+/// A fetch session (KIP-227) whose requests overlap. After sending records, the leader waits until a partition is named again, or
 /// continues where its last response ended (`ReplicaStream`).
 final class LeaderSession {
     /// A partition that is copied.

@@ -23,7 +23,7 @@ struct BatchTemplate {
     private var keyStarts: [Int] = []
     private let compressed = CompressedBatches()
     private var scratch: BatchBuilder
-    /// Of the records of `whole`, which never change unless times or keys are set: only the header is summed up anew.
+    /// Checksum of the records in `whole`. Unless times or keys are set, only the header's checksum is recomputed.
     private let recordsChecksum: UInt32
     private let shift: ChecksumShift
 
