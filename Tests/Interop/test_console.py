@@ -3,7 +3,7 @@
 import re
 import time
 import urllib.request
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 
 import pytest
 from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
@@ -28,6 +28,7 @@ from browser import Console, chromium, segment
 from cluster import Cluster, with_retries
 from coordination import client
 from http_api import API
+from isolation import HAS_NAMESPACES, private_network
 from secured import SecuredCluster, password
 from share_workers import DELIVER_AT, drain, now_ms, poll, settle, share_consumer
 
@@ -51,6 +52,13 @@ LOWEST_CONTRAST = """() => {
         return Math.max(ratio, 1 / ratio);
     }));
 }"""
+
+
+@pytest.fixture(scope="module", autouse=True)
+def network():
+    """Chromium aborts its requests whenever an interface appears, and tests in other workers create some."""
+    with private_network() if HAS_NAMESPACES else nullcontext():
+        yield
 
 
 @pytest.fixture(scope="module")
