@@ -30,6 +30,8 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
             threshold.attach(to: node.broker.rootLogger)
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }
+            // A script that waits for this line can then read what recovery has logged.
+            sink.flush()
             writeLine(node.readyLine, to: STDOUT_FILENO)
             service?.ready(status: node.readyLine)
             guard let why = node.waitForFailure() else { return }
