@@ -27,7 +27,8 @@ struct FollowerFetchSetTests {
                 let from = set[slot].readOffset
                 var read = Partition.Read(error: .none)
                 read.slice = LogSlice(
-                    file: FileID(1), position: 0, byteCount: 1, firstOffset: from, nextOffset: from + 10)
+                    file: SegmentFile(FileID(1)), position: 0, byteCount: 1, firstOffset: from,
+                    nextOffset: from + 10)
                 set.rest(slot)
                 set.told(slot, read)
                 return from

@@ -251,7 +251,7 @@ final class LoopHarness {
             case .region(let region):
                 var bytes = [UInt8](repeating: 0, count: region.byteCount)
                 let count = bytes.withUnsafeMutableBytes {
-                    try! region.disk.read(region.file, at: region.position, into: $0)
+                    try! region.read(into: $0)
                 }
                 #expect(count == region.byteCount)
                 peer.received += bytes

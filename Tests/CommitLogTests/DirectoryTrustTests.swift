@@ -144,7 +144,7 @@ struct DirectoryTrustTests {
         let stored = try StoredPartition(disk)
         try stored.append(10)
         let expected = try [6, 8].map { try stored.log.reader.batches(from: $0, maxBytes: 1000) }
-        let name = try stored.log.saveTail(from: 6, mayBeAcknowledged: false, now: 100)
+        let name = try SavedTailWriter(stored.log).save(from: 6, mayBeAcknowledged: false, now: 100)
         var generator = SeededGenerator(seed: 1)
         disk.crash(.power, using: &generator)
         #expect(disk.paths.filter { $0.hasPrefix(name) && $0.hasSuffix(".log") }.map(disk.bytes) == expected)
@@ -157,7 +157,7 @@ struct DirectoryTrustTests {
     @Test func `a tail that may be acknowledged stays unresolved through a power failure`() throws {
         let stored = try StoredPartition(disk)
         try stored.append(10)
-        let name = try stored.log.saveTail(from: 0, mayBeAcknowledged: true, now: 100)
+        let name = try SavedTailWriter(stored.log).save(from: 0, mayBeAcknowledged: true, now: 100)
         var generator = SeededGenerator(seed: 1)
         disk.crash(.power, using: &generator)
         let tails = try open(disk).checkpoints.savedTails
@@ -181,9 +181,13 @@ struct DirectoryTrustTests {
         try stored.append(10)
         let before = try disk.list("")
         disk.fail(.write, with: .noSpace, after: 1)
-        #expect(throws: LogError.self) { try stored.log.saveTail(from: 0, mayBeAcknowledged: true, now: 0) }
+        #expect(throws: LogError.self) {
+            try SavedTailWriter(stored.log).save(from: 0, mayBeAcknowledged: true, now: 0)
+        }
         disk.setCapacity(disk.usedBytes + stored.log.sizeBytes + 100)
-        #expect(throws: LogError.self) { try stored.log.saveTail(from: 0, mayBeAcknowledged: true, now: 0) }
+        #expect(throws: LogError.self) {
+            try SavedTailWriter(stored.log).save(from: 0, mayBeAcknowledged: true, now: 0)
+        }
         #expect(try disk.list("") == before)
     }
 }

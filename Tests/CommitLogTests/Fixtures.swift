@@ -44,7 +44,7 @@ extension Log {
     }
 
     @discardableResult
-    func append(all batches: [[UInt8]], epoch: LeaderEpoch = 0, now: Timestamp = 0) throws -> [AppendOutcome]
+    func append(all batches: [[UInt8]], epoch: LeaderEpoch = 0, budget: TailBudget? = nil, now: Timestamp = 0) throws -> [AppendOutcome]
     {
         var items = batches.map { bytes in
             let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count, alignment: 8)
@@ -52,7 +52,7 @@ extension Log {
             return AppendItem(bytes: copy, header: header(bytes))
         }
         defer { items.forEach { $0.bytes.deallocate() } }
-        try append(&items, leaderEpoch: epoch, now: now)
+        try append(&items, leaderEpoch: epoch, budget: budget, now: now)
         return items.map(\.outcome)
     }
 
@@ -94,10 +94,24 @@ extension Log {
     }
 
     func bytes(of slice: LogSlice) throws -> [UInt8] {
-        let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: slice.byteCount, alignment: 8)
-        defer { buffer.deallocate() }
-        let count = try disk.read(slice.file, at: slice.position, into: buffer)
-        return Array(buffer[..<count])
+        try slice.readBytes(from: disk)
+    }
+
+    var epochs: LeaderEpochs { sequencer.epochs }
+    var producerStates: ProducerStates {
+        get { sequencer.producers }
+        set { sequencer.restore(newValue, lastAborted: sequencer.lastAborted) }
+    }
+
+    func offset(atOrAfter timestamp: Timestamp, bound: Offset) throws(LogError) -> TimestampedOffset?
+    {
+        var lookUp = reader.timeLookUp(atOrAfter: timestamp, bound: bound)
+        return try lookUp.finish()
+    }
+
+    func maxTimestamp(bound: Offset? = nil) throws(LogError) -> TimestampedOffset? {
+        var lookUp = reader.maxTimestampLookUp(bound: bound ?? endOffset)
+        return try lookUp.finish()
     }
 }
 

@@ -248,7 +248,7 @@ struct LogReaderTests {
                 slice = found
             }
             #expect(slice.firstOffset == from)
-            var bytes = try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount)
+            var bytes = try slice.readBytes(from: disk)
             // Cut under us: what is left is sound all the same.
             var expected = from.value
             while let header = bytes.withUnsafeBytes({ try? BatchHeader($0.bytes, at: 0) }),

@@ -51,9 +51,9 @@ struct LogRollTests {
             $0.segmentMs = 1000
             $0.segmentJitterMs = 400
         }
-        let limit = log.rollAfterMs(log.active)
+        let limit = log.active.rollAfterMs(log.config)
         #expect((600...1000).contains(limit))
-        #expect(log.rollAfterMs(log.active) == limit)
+        #expect(log.active.rollAfterMs(log.config) == limit)
     }
 
     @Test func `a full index rolls the segment`() throws {

@@ -33,8 +33,8 @@ struct ManifestAppendTests {
         for size in before.count..<after.count {
             #expect(SegmentManifest.decode(Array(after[..<size]))?.entries.count == 20)
         }
-        try stored.log.updateManifest(force: true)
-        #expect(SegmentManifest.decode(after) == stored.log.manifest.current)
+        try stored.log.store.updateManifest(force: true)
+        #expect(SegmentManifest.decode(after) == stored.log.store.manifest.current)
     }
 
     @Test func `an appended entry reveals a lost segment after a power loss`() throws {

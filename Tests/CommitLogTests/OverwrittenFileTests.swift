@@ -31,7 +31,7 @@ struct OverwrittenFileTests {
             guard case .damaged(let damage, _) = try log.reader.check(from: 4, upTo: 8, maxBytes: 1000) else {
                 break
             }
-            #expect(try log.mend(damage, with: Array(original[Int(damage.position)...])))
+            #expect(try LogRepair(log).replace(damage, with: Array(original[Int(damage.position)...])))
         }
         #expect(disk.bytes(of: path(4)) == original)
     }
@@ -42,9 +42,9 @@ struct OverwrittenFileTests {
         disk.setBytes(original.map { _ in 0 }, of: path(4))
         let log = try StoredPartition(disk).log
         for (index, position) in stride(from: 0, to: original.count, by: original.count / 4).enumerated() {
-            let damage = Log.Damage(
+            let damage = LogRepair.Damage(
                 path: path(4), position: Int64(position), offset: Offset(4 + Int64(index)))
-            #expect(try log.mend(damage, with: Array(original[position...])))
+            #expect(try LogRepair(log).replace(damage, with: Array(original[position...])))
             let read = try log.reader.batches(from: 4, maxBytes: 1000)
             #expect(!read.isEmpty && original.starts(with: read))
         }
@@ -54,8 +54,8 @@ struct OverwrittenFileTests {
     @Test func `a repair never overwrites an intact batch`() throws {
         var longer = BatchBuilder()
         longer.append(timestamp: 4, key: [1], value: Array(repeating: 1, count: 40))
-        let damage = Log.Damage(path: path(4), position: 0, offset: 4)
-        #expect(try !stored.log.mend(damage, with: longer.finish(baseOffset: 4)))
+        let damage = LogRepair.Damage(path: path(4), position: 0, offset: 4)
+        #expect(try !LogRepair(stored.log).replace(damage, with: longer.finish(baseOffset: 4)))
     }
 
     @Test func `the directory of another partition of the topic is refused`() throws {

@@ -26,6 +26,8 @@ package protocol Disk: AnyObject, Sendable {
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID
     /// Forgets the id. The file stays.
     func close(_ file: FileID)
+    /// A hint that the file will not be used soon. The id stays valid.
+    func releaseDescriptor(of file: FileID)
     /// The file's size in bytes.
     func size(_ file: FileID) throws(DiskError) -> Int64
     /// Writes the pieces one behind the other from `position`: all of them, or throws. After a throw the file may
@@ -60,6 +62,7 @@ package protocol Disk: AnyObject, Sendable {
 extension Disk {
     package var isSyncAllReliable: Bool { true }
     package func fileIdentity(_ path: String) -> UInt64? { nil }
+    package func releaseDescriptor(of file: FileID) {}
     package func restrictAccess(_ directory: String) {}
 }
 

@@ -113,6 +113,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case demotesNobody = 53
     /// A broker uses its own wall clock, whatever the voters' say.
     case trustsOwnClock = 54
+    /// A segment is fsynced without writing its tail first.
+    case syncsWithoutTail = 55
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -83,6 +83,7 @@ package struct BrokerStart: Sendable {
     ) throws(StartError) -> [OpenedDirectory] {
         var opened: [OpenedDirectory] = []
         let settings = config.journalBytesMax > 0 ? Journal.Settings(bytesMax: config.journalBytesMax) : nil
+        let tailBudget = TailBudget(bytesMax: config.tailBytesMax)
         for (disk, place) in zip(disks, journals) {
             let isMetadataOnly = config.hasMetadataOnlyDirectory && opened.isEmpty
             let identity = DirectoryIdentity(
@@ -96,7 +97,7 @@ package struct BrokerStart: Sendable {
                     OpenedDirectory(
                         disk: BrokerDisk(
                             disk: disk, directoryID: directory.identity.directoryID, journal: journal,
-                            savedTails: directory.checkpoints.savedTails),
+                            savedTails: directory.checkpoints.savedTails, tailBudget: tailBudget),
                         directory: directory, failure: nil, isMetadataOnly: isMetadataOnly))
             } catch {
                 if let error = fatal(error) { throw error }

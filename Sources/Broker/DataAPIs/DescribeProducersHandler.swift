@@ -93,7 +93,7 @@ package final class DescribeProducersHandler: APIHandler {
             return
         }
         do throws(Partition.Failure) {
-            let producers = try partition.withLog { log, _ in log.producers }
+            let producers = try partition.storage.producers()
             result.activeProducers = producers.sorted { $0.producerID < $1.producerID }.map { producer in
                 var state = DescribeProducersResponse.ProducerState()
                 (state.producerId, state.producerEpoch) = (producer.producerID, Int32(producer.producerEpoch))

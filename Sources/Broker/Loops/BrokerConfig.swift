@@ -50,6 +50,10 @@ package struct BrokerConfig: Sendable {
     package var diskThrottleFreeBytes: Int64 = 2 << 30
     /// `log.journal.max.bytes`: of each log directory's; 0: none is kept.
     package var journalBytesMax: Int64 = 256 << 20
+    /// `log.tail.max.bytes`.
+    package var tailBytesMax: Int = 32 << 20
+    /// `log.tail.write.interval.ms`.
+    package var tailWriteIntervalMs: Int64 = 1000
     /// Nil: every request is allowed.
     package var authorizer: (any Authorizer)?
     package var security: SecuritySettings = SecuritySettings()

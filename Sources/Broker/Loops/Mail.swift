@@ -66,6 +66,8 @@ package enum ControlMessage: Sendable {
     case replicaCorrupt(Partition)
     /// A disk's journal needs room soon.
     case journalFills(BrokerDisk)
+    case tailFull(UnwrittenTails.Entry)
+    case tailBudgetLow
     /// The broker stops soon: others are to lead what it leads.
     case stopsSoon
     /// A follower got records from that offset on that make no sense.

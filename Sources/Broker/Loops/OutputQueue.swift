@@ -1,4 +1,3 @@
-package import Ports
 import Vocabulary
 
 /// What a connection still has to send, in order: bytes and regions of files.
@@ -142,26 +141,6 @@ package final class OutputQueue {
 
     /// An idle connection keeps no more than this.
     private static let keptCapacityMax = 16 * 1024
-}
-
-/// Bytes of a file that are sent as they lie there.
-package struct FileRegion {
-    package let disk: any Disk
-    package let file: FileID
-    package private(set) var position: Int64
-    package private(set) var byteCount: Int
-
-    package init(disk: any Disk, file: FileID, position: Int64, byteCount: Int) {
-        self.disk = disk
-        self.file = file
-        self.position = position
-        self.byteCount = byteCount
-    }
-
-    package mutating func dropFirst(_ count: Int) {
-        position += Int64(count)
-        byteCount -= count
-    }
 }
 
 extension Int {

@@ -18,6 +18,7 @@ package final class BrokerDisk: Sendable {
     package let changes = ChangeList()
     /// What makes appends durable; nil: each partition's files are synced.
     package let journal: Journal?
+    package let tails: UnwrittenTails
     /// Nil if the directory could not be opened.
     package let savedTails: SavedTails?
     package let journalSyncs = JournalSyncTimes()
@@ -34,7 +35,8 @@ package final class BrokerDisk: Sendable {
     private let syncNanoseconds = Atomic<Int64>(0)
     private let syncsUnderWay = Atomic<Int64>(0)
 
-    package init(disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil) {
+    package init(disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil, tailBudget: TailBudget? = nil) {
+        tails = UnwrittenTails(budget: tailBudget ?? TailBudget(bytesMax: 0))
         self.savedTails = savedTails
         self.disk = disk
         self.journal = journal
@@ -47,6 +49,12 @@ package final class BrokerDisk: Sendable {
     package var unresolvedTails: [String] { savedTails?.unresolved ?? [] }
     /// Bytes free when it was last looked at, less what was written since.
     package var available: Int64 { availableBytes.load(ordering: .relaxed) }
+
+    /// Nil if appends must write their segments at once. On a disk that is low on space, producers then get the error.
+    var tailBudget: TailBudget? {
+        let budget = tails.budget
+        return budget.bytesMax > 0 && standing == .open && available / 2 > budget.bytesMax ? budget : nil
+    }
 
     /// Coordinators may use most of `log.dir.min.free.bytes`, so that consumers can drain a full disk. The rest is for the metadata log.
     package func hasRoomForCoordinators(minFreeBytes: Int64) -> Bool { available > min(minFreeBytes / 4, 64 << 20) }

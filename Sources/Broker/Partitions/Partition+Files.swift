@@ -69,6 +69,8 @@ extension Partition {
         package var journalWrite: UInt64?
         package var sync: SyncRequest?
         package var writeBack: FileRange?
+        /// A tail that has grown large enough for its write.
+        package var fullTail: UnwrittenTails.Entry?
         package var wake: UInt64 = 0
         /// Loops with followers that wait for more.
         package var followers: UInt64 = 0
@@ -106,8 +108,10 @@ extension Partition {
             if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "the leader of \(id) has changed")) }
             guard let log = files.log else { invariantFailed("the leader replica of \(id) has no log") }
             let before = LogEnd(log)
+            let mayBuffer = awaits && !items.contains { $0.skipsCommit }
+            let budget = mayBuffer ? tailBudget(files, log, byteCount: items.reduce(0) { $0 + $1.bytes.count }) : nil
             do throws(DiskError) {
-                try log.append(&items, leaderEpoch: epoch, now: now)
+                try log.append(&items, leaderEpoch: epoch, budget: budget, now: now)
             } catch {
                 return Appended(failure: Self.failure(of: error, id))
             }
@@ -155,9 +159,13 @@ extension Partition {
         // Nobody may read here who would do it.
         if log.hasTransactions { _ = log.reader.lastStableOffset(highWatermark: result.highWatermark) }
         noteChange()
+        if let tail = log.tail { disk.tails.add(tail, of: self) }
         if result.journalWrite != nil || !isUrgent {
             result.writeBack = log.takeWriteBack().map {
                 FileRange(disk: disk.disk, file: $0.file, position: $0.position, count: $0.count)
+            }
+            if result.writeBack != nil, result.journalWrite != nil, let tail = log.tail {
+                result.fullTail = UnwrittenTails.Entry(partition: self, tail: tail, writeback: result.writeBack.take())
             }
             if isUrgent, isContinuous { return result }
         }
@@ -174,9 +182,17 @@ extension Partition {
     /// comes during a sync.
     private static let journaledBytesMax = 192 << 10
 
+    /// Nil unless the journal is expected to take the append. Otherwise an fsync of the segment follows, or the page cache was promised.
+    func tailBudget(_ files: borrowing Files, _ log: Log, byteCount: Int) -> TailBudget? {
+        guard disk.journal != nil, !files.writeCaching, !files.isBusy, log.isInPlace,
+            standing.withLock({ !$0.writeCaching && $0.durable.journaledBytes + byteCount <= Self.journaledBytesMax })
+        else { return nil }
+        return disk.tailBudget
+    }
+
     private func journal(_ files: inout Files, _ log: Log, waiter: LoopID) -> UInt64? {
         guard let journal = disk.journal else { return nil }
-        let durable = standing.withLock { $0.durable }
+        let durable = standing.withLock { (journaledBytes: $0.durable.journaledBytes, isContinuous: $0.durable.isContinuous) }
         noteUnsettled()
         let byteCount = log.writtenBytes
         if durable.journaledBytes + byteCount > Self.journaledBytesMax { files.isBusy = true }
@@ -277,9 +293,9 @@ extension Partition {
 
     // MARK: - Everything else
 
-    /// Work with the log that is none of the above, whoever leads.
+    /// Other modules use `PartitionStorage`.
     /// - Throws: a `Failure` when the partition is offline, or of the disk's error.
-    package func withLog<Result: Sendable>(
+    func withLog<Result: Sendable>(
         _ body: (Log, _ highWatermark: Offset) throws(LogError) -> Result
     ) throws(Failure) -> Result {
         let outcome: Swift.Result<Result, Failure> = files.withLock { files in

@@ -71,7 +71,8 @@ extension Partition {
             let before = LogEnd(log)
             let byteCount: Int
             do throws(LogError) {
-                byteCount = try log.appendAsFollower(records, now: now).byteCount
+                let budget = catchesUp ? nil : tailBudget(files, log, byteCount: records.count)
+                byteCount = try log.appendAsFollower(records, budget: budget, now: now).byteCount
             } catch {
                 return Appended(failure: Self.failure(of: error, id))
             }
@@ -162,7 +163,7 @@ extension Partition {
                 }
                 do throws(LogError) {
                     if start < end {
-                        let name = try log.saveTail(from: found.offsets.lowerBound, mayBeAcknowledged: found.mayBeAcknowledged, now: now)
+                        let name = try SavedTailWriter(log).save(from: found.offsets.lowerBound, mayBeAcknowledged: found.mayBeAcknowledged, now: now)
                         truncation?.saved = .success(name)
                     }
                 } catch {

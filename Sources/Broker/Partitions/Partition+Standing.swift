@@ -35,7 +35,7 @@ extension Partition {
         private(set) var highWatermark: Offset
         /// What a leader counts of this replica, and a follower tells its leader.
         var durable: DurableOffset
-        private var writeCaching: Bool
+        private(set) var writeCaching: Bool
         private var inSyncMin: Int
         /// Who is in sync, and how far; there while this broker leads.
         private(set) var replicas: LeaderReplica?

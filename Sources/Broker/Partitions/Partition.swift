@@ -124,17 +124,23 @@ package final class Partition: Sendable {
     /// Carries the log out of the lock: from there on the caller alone has it.
     private final class Handed: @unchecked Sendable { var value: Log? }
 
-    /// The commit rules change at once. The log's settings change only if no write is in progress.
+    /// The log's settings change only if no write is in progress. The commit rules change at once, except that write caching
+    /// must not commit records that are only in the tail.
     /// - Returns: the loops to wake: switching write caching on commits what waited for the disk, and asking for fewer replicas what
     ///   waited for them. Unless `isComplete`, the call must be repeated.
     package func configure(_ config: TopicConfig) -> (wake: UInt64, isComplete: Bool) {
         defer { noteChange() }
-        let wake = standing.withLock { $0.configure(writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas) }
-        let applied: Void? = files.withLockIfAvailable { files in
+        let isWritten: Bool? = files.withLockIfAvailable { files in
             files.log?.config = config.log
             files.writeCaching = config.writeCaching
+            return files.log?.tail?.unwrittenFrom == nil
         }
-        return (wake, applied != nil)
+        let mayCache = isWritten.map { $0 || isDurable } ?? false
+        return standing.withLock { standing in
+            let caches = config.writeCaching && (standing.writeCaching || mayCache)
+            let wake = standing.configure(writeCaching: caches, inSyncMin: config.minInSyncReplicas)
+            return (wake, isWritten != nil && caches == config.writeCaching)
+        }
     }
 
     // MARK: - What is known of it

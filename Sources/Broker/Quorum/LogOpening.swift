@@ -58,11 +58,11 @@ struct LogOpening {
             } catch LogError.corrupted(let path, let offset, let position, let detail) {
                 let what = "\(path) is corrupt at position \(position), offset \(offset): \(detail)"
                 guard repairs else { throw QuorumError(what) }
-                let damage = Log.Damage(path: path, position: position, offset: offset)
-                let end = try Log.endMax(disk: disk, topicPartition: place, behind: damage, now: now)
+                let damage = LogRepair.Damage(path: path, position: position, offset: offset)
+                let end = try LogRepair.endMax(disk: disk, topicPartition: place, after: damage, now: now)
                 try lost(max(end, start.recoveryPoint ?? offset), what)
                 try recoveryFile.willCut(to: offset)
-                try Log.cut(disk: disk, topicPartition: place, at: damage, now: now)
+                try LogRepair.truncate(disk: disk, topicPartition: place, at: damage, now: now)
                 start = RecoveryStart(recoveryPoint: start.recoveryPoint.map { min($0, offset) })
             }
         }

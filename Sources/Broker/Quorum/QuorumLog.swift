@@ -223,7 +223,7 @@ package final class QuorumLog {
                 from: from, maxBytes: bytesMax, bound: bound ?? endOffset, minOneBatch: true)
         else { throw .unfitting("no batch found at offset \(from)") }
         do throws(DiskError) {
-            let bytes = try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount)
+            let bytes = try slice.readBytes(from: disk)
             guard bytes.count == slice.byteCount else {
                 throw DiskError(.corrupt, "read", Self.directory, detail: "unexpected end of file reading from offset \(from)")
             }

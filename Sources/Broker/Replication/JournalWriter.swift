@@ -1,3 +1,4 @@
+import CommitLog
 import Journal
 import Loops
 import Partitions
@@ -10,8 +11,9 @@ final class JournalWriter {
     private struct Wait {
         let write: UInt64
         let partition: Partition
-        /// Begins after the write, so that it delays no acknowledgement of these records.
+        /// Both begin after the write, so that they delay no acknowledgement of these records.
         let writeBack: FileRange?
+        let fullTail: UnwrittenTails.Entry?
     }
 
     private let loop: LoopEnvironment
@@ -21,15 +23,21 @@ final class JournalWriter {
 
     init(loop: LoopEnvironment) { self.loop = loop }
 
-    /// - Parameter write: nil if the journal did not take the records. It may then need to grow.
-    func add(_ partition: Partition, write: UInt64?, writeBack: FileRange?) {
-        if let write { waits.append(Wait(write: write, partition: partition, writeBack: writeBack)) }
+    /// Also for records that the journal did not take. It may then need to grow.
+    func add(_ partition: Partition, _ appended: Partition.Appended) {
+        if let write = appended.journalWrite {
+            waits.append(
+                Wait(
+                    write: write, partition: partition, writeBack: appended.writeBack,
+                    fullTail: appended.fullTail))
+        }
         if !appendedTo.contains(where: { $0 === partition.disk }) { appendedTo.append(partition.disk) }
     }
 
     func writeAll() {
         if appendedTo.isEmpty { return }
         for disk in appendedTo { write(disk) }
+        if appendedTo[0].tails.budget.takePressure() { loop.post(.control(.tailBudgetLow)) }
         appendedTo.removeAll(keepingCapacity: true)
     }
 
@@ -56,6 +64,7 @@ final class JournalWriter {
             guard wait.partition.disk === disk, wait.write <= write else { return false }
             durable.append(wait.partition)
             if let range = wait.writeBack { loop.turn.emit(.writeBack(range)) }
+            if let entry = wait.fullTail { loop.post(.control(.tailFull(entry))) }
             return true
         }
         return durable

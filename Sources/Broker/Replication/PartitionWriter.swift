@@ -101,7 +101,7 @@ package final class PartitionWriter {
         if appended.failure == nil || appended.journalWrite != nil {
             partition.disk.took(byteCount)
             if partition.disk.journal != nil {
-                journals.add(partition, write: appended.journalWrite, writeBack: appended.writeBack)
+                journals.add(partition, appended)
             }
         }
         if let sync = appended.sync { loop.turn.emit(.sync(sync)) }

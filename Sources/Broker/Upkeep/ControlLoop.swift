@@ -38,6 +38,8 @@ package final class ControlLoop {
         case .callback(let run): run()
         case .synced(let outcomes): services.syncer.synced(outcomes)
         case .journalFills(let disk): services.syncer.freeJournalSpace(on: disk)
+        case .tailFull(let entry): services.tails.write(entry)
+        case .tailBudgetLow: services.tails.writeAll()
         case .diskFailed(let disk, let error): services.disks.failed(disk, error)
         case .nextProducerID(let callback): services.producerIDs.next(callback)
         case .producerIDsWanted(let id): services.producerIDs.allocateBlock(for: id)
@@ -101,6 +103,7 @@ package final class ControlLoop {
 
     private func tick() {
         services.disks.tick()
+        services.tails.tick()
         if loop.phase == .serving {
             services.initialTopics.create()
             services.scrubber.tick()

@@ -15,6 +15,7 @@ package final class ControlServices {
     let deferredLogs: DeferredLogs
     let disks: DiskMonitor
     let syncer: PartitionSyncer
+    let tails: TailWriter
     let roles: ReplicaRoles
     let provisioner: LogProvisioner
     package let mover: LogMover
@@ -47,6 +48,7 @@ package final class ControlServices {
         disks = DiskMonitor(
             loop: loop, controller: controller, leaderChanges: leaderChanges, deferred: deferredLogs)
         syncer = PartitionSyncer(loop: loop, disks: disks)
+        tails = TailWriter(loop: loop, disks: disks, syncer: syncer)
         roles = ReplicaRoles(loop: loop, topics: topics, leaderChanges: leaderChanges, syncer: syncer)
         provisioner = LogProvisioner(
             loop: loop, topics: topics, disks: disks, roles: roles, syncer: syncer, deferred: deferredLogs)

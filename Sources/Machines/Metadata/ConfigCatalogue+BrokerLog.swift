@@ -39,6 +39,15 @@ extension ConfigCatalogue {
                 journal and fsyncs each partition instead. Needletail only.
                 """)
         add(
+            "log.tail.max.bytes", .long, "33554432", .atLeast(0), .low,
+            does: """
+                Memory for journaled records that are not in their segments yet, at most a sixteenth of \
+                the broker's memory. 0 writes each append at once. Needletail only.
+                """)
+        add(
+            "log.tail.write.interval.ms", .int, "1000", .atLeast(1000), .low,
+            does: "How often journaled records are written from memory to their segments. Needletail only.")
+        add(
             "log.dir.min.free.bytes", .long, "268435456", .atLeast(0), .high,
             does: """
                 Below this much free space, a log directory rejects writes. Reads and deletions continue. \

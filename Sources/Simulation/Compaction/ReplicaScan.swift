@@ -176,7 +176,7 @@ struct ReplicaScan {
         guard let slice = read.slice else { return nil }
         let bytes: [UInt8]
         do {
-            bytes = try partition.disk.disk.readBytes(slice.file, at: slice.position, count: slice.byteCount)
+            bytes = try slice.readBytes(from: partition.disk.disk)
         } catch {
             throw Violation(rule, "\(error) at \(offset)")
         }

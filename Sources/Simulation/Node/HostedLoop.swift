@@ -191,7 +191,7 @@ final class HostedLoop {
         let count = min(region.byteCount, 64 << 10)
         var bytes = [UInt8](repeating: 0, count: count)
         let got = try? bytes.withUnsafeMutableBytes { room throws(DiskError) in
-            try region.disk.read(region.file, at: region.position, into: room)
+            try region.read(into: room)
         }
         return got == count ? bytes : nil
     }

@@ -56,6 +56,8 @@ enum SimulatedBroker {
         var config = BrokerConfig()
         // So small that it is gone round often.
         config.journalBytesMax = 256 << 10
+        // Every second broker exhausts its budget.
+        config.tailBytesMax = node.number % 2 == 0 ? 16 << 10 : 256 << 10
         config.properties = ["log.scrub.interval.ms": "1500", "log.dir.slow.sync.ms": "100"]
         if options.liveness.isEnabled { config.properties = options.liveness.brokerProperties(brokers: options.brokerRoleCount) }
         config.properties["min.insync.replicas"] = String(options.inSyncMin)

@@ -11,6 +11,8 @@ package struct AppendItem {
     package var isBehindRefused = false
     /// The next item is part of the same mirror run, so only the run's last item waits for the commit.
     package var isContinued = false
+    /// Produced with acks=1 or 0: the page cache must have it when the append returns.
+    package var skipsCommit = false
     package var outcome: AppendOutcome
 
     /// What is known of a batch's transaction besides what its header says.

@@ -13,7 +13,7 @@ struct BatchScanner: ~Copyable {
     }
 
     let disk: any Disk
-    let file: FileID
+    let file: SegmentFile
     /// Bytes from here on are not looked at.
     let end: Int64
     /// How much was read so far.
@@ -29,7 +29,7 @@ struct BatchScanner: ~Copyable {
 
     /// - Parameter chunk: how much to read at a time; small when one or two headers are wanted.
     /// - Parameter mayWait: false: `.wouldWait` is thrown where the page cache does not have the bytes, or it takes long.
-    init(disk: any Disk, file: FileID, end: Int64, chunk: Int = 8192, mayWait: Bool = true, residentBytesMax: Int = 1 << 20) {
+    init(disk: any Disk, file: SegmentFile, end: Int64, chunk: Int = 8192, mayWait: Bool = true, residentBytesMax: Int = 1 << 20) {
         self.residentBytesMax = residentBytesMax
         self.disk = disk
         self.file = file
@@ -86,11 +86,7 @@ struct BatchScanner: ~Copyable {
             filled = 0
             start = position
             bytesRead += wanted
-            if mayWait {
-                filled = try disk.read(file, at: position, into: room)
-            } else if bytesRead <= residentBytesMax {
-                filled = try disk.readResident(file, at: position, into: room)
-            }
+            if mayWait || bytesRead <= residentBytesMax { filled = try file.read(at: position, into: room, disk, mayWait: mayWait) }
             guard count <= filled else {
                 if mayWait { return nil }
                 throw DiskError(.wouldWait, "read", disk.name)

@@ -155,7 +155,7 @@ package struct JournalRecovery {
         let first = inventory.segments.first ?? place.marks.startOffset ?? 0
         // A roll across a gap too large for an index has no manifest.
         guard first < entry.segment, entry.segment - first <= Int32.max else { return }
-        var manifest = ManifestFiles(disk: disk, directory: entry.partition.description)
+        let manifest = ManifestFiles(disk: disk, directory: entry.partition.description)
         try manifest.begin(at: first)
     }
 

@@ -1,294 +1,199 @@
+package import Journal
 package import Ports
 import Records
 package import Vocabulary
 
 extension Log {
-    /// Appends the burst with one write (one for each segment it touches), in the order of the items.
+    /// Appends the batches that the sequencer accepts, and writes their offsets and epoch into them. Each item
+    /// gets its own outcome.
     ///
-    /// Offsets and `leaderEpoch` are stamped into the batches where they lie. Producers' epochs and sequence numbers
-    /// are checked against a state that has the burst's earlier items in it; a refused item does not stop the others.
-    /// - Throws: when a write fails. Then nothing was appended, and all outcomes are pending again.
+    /// - Parameter budget: lets the batches stay in the tail. The caller must then journal or fsync them.
+    /// - Throws: if a write fails. Nothing was appended then, and all outcomes are pending again.
     package func append(
-        _ items: inout [AppendItem], leaderEpoch: LeaderEpoch, now: Timestamp
-    ) throws(DiskError) {
+        _ items: inout [AppendItem], leaderEpoch: LeaderEpoch, budget: TailBudget? = nil, now: Timestamp
+    )
+        throws(DiskError)
+    {
         // An unclean election has made an unfinished copy the leader.
-        if removals.mark.offset > endOffset { try abandonCopy(now: now) }
-        try prepareActive()
-        let mark = BurstMark(self)
-        undo.removeAll(keepingCapacity: true)
+        if compaction.removals.mark.offset > endOffset { try abandonCopy(now: now) }
         do {
-            try appendBurst(&items, leaderEpoch: leaderEpoch, now: now)
+            try appendAtomically(budget, now) { writer throws(DiskError) in
+                for index in items.indices {
+                    if let outcome = sequencer.check(items[index], for: topicPartition, config, now: now) {
+                        items[index].outcome = outcome
+                        continue
+                    }
+                    sequencer.assignOffsets(to: &items[index], in: leaderEpoch)
+                    try stage(
+                        items[index].header, UnsafeRawBufferPointer(items[index].bytes), items[index].marker,
+                        writer, now)
+                }
+            }
         } catch {
-            takeBack(mark)
             for index in items.indices { items[index].outcome = .pending }
             throw error
         }
-        showAppended()
-        reserveAhead()
     }
 
-    private func appendBurst(
-        _ items: inout [AppendItem], leaderEpoch: LeaderEpoch, now: Timestamp
-    ) throws(DiskError) {
-        var next = endOffset.value
-        var pending = 0
-        var firstPending = 0
-        forgetWritten()
-        for index in items.indices {
-            if config.isMirror || items[index].header.isMirrored,
-                let outcome = mirrorOutcome(of: items[index], next: next, isMirror: config.isMirror, partition: topicPartition)
-            {
-                items[index].outcome = outcome
-                continue
-            }
-            let producerID = items[index].header.producerID
-            if producerID >= 0 {
-                let verdict = producerStates.check(
-                    items[index].header, items[index].transaction, isBehindRefused: items[index].isBehindRefused,
-                    expiredAt: now.milliseconds.subtracting(config.producerIDExpirationMs), partition: topicPartition)
-                switch verdict {
-                case .accepted: break
-                case .duplicate(let batch):
-                    items[index].outcome = .duplicate(
-                        base: Offset(batch.firstOffset), timestamp: Timestamp(milliseconds: batch.timestamp))
-                    continue
-                case .refused(let code, let message):
-                    items[index].outcome = .refused(code, message)
-                    continue
-                case .unverified(let lastMarker):
-                    items[index].outcome = .unverified(since: lastMarker)
-                    continue
-                }
-            }
-            let size = items[index].header.sizeInBytes
-            invariant(
-                size == items[index].bytes.count, "batch size \(size) does not match buffer size \(items[index].bytes.count)")
-            let last = next + Int64(items[index].header.lastOffsetDelta)
-            if mustRoll(
-                adding: size, pending: pending, header: items[index].header, lastOffset: last, now: now)
-            {
-                try commit(&items, firstPending..<index, pending, now: now)
-                firstPending = index
-                pending = 0
-                try roll(now: now)
-            }
-            items[index].header.baseOffset = next
-            items[index].header.partitionLeaderEpoch = leaderEpoch.value
-            stamp(items[index].bytes, baseOffset: next, leaderEpoch: leaderEpoch.value)
-            if producerID >= 0 {
-                undo.append((producerID, producerStates[producerID]))
-                note(items[index].header, items[index].marker, now: now)
-            }
-            let header = items[index].header
-            items[index].outcome = .appended(
-                base: Offset(next),
-                logAppendTime: header.timestampType == .logAppendTime
-                    ? Timestamp(milliseconds: header.maxTimestamp) : nil)
-            pieces.append(UnsafeRawBufferPointer(items[index].bytes))
-            pending += size
-            next = last + 1
-        }
-        try commit(&items, firstPending..<items.count, pending, now: now)
-    }
-
-    /// Writes the pending pieces, and takes note of their batches.
-    private func commit(
-        _ items: inout [AppendItem], _ range: Range<Int>, _ byteCount: Int, now: Timestamp
-    ) throws(DiskError) {
-        guard byteCount > 0 else { return }
-        let segment = active
-        let run = try writePieces(byteCount)
-        for index in range {
-            guard case .appended = items[index].outcome else { continue }
-            take(items[index].header, into: segment)
-        }
-        written.append(WrittenRun(run, upTo: endOffset))
-        sizeBytes += Int64(byteCount)
-        dirt.isActiveDirty = true
-        if unsyncedSince == nil { unsyncedSince = now }
-    }
-
-    /// A batch stands at the segment's end now.
-    private func take(_ header: BatchHeader, into segment: Segment) {
-        segment.note(header, at: segment.size, interval: config.indexIntervalBytes)
-        fresh.append(
-            .init(lastOffset: header.lastOffset, baseOffset: header.baseOffset, position: segment.size))
-        if header.partitionLeaderEpoch != epochs.latest?.value ?? -1 {
-            noteEpoch(LeaderEpoch(header.partitionLeaderEpoch), startOffset: Offset(header.baseOffset))
-        }
-        segment.size += Int64(header.sizeInBytes)
-        endOffset = Offset(header.nextOffset)
-    }
-
-    private func showAppended() {
-        guard !fresh.isEmpty else { return }
-        showTransactions()
-        let isShown = reader.grew(
-            active.log, size: active.size, endOffset: endOffset, maxTimestamp: active.maxTimestamp, by: fresh,
-            epochs: epochs)
-        if isShown { fresh.removeAll(keepingCapacity: true) } else { showRolled() }
-    }
-
-    private func mustRoll(
-        adding size: Int, pending: Int, header: BatchHeader, lastOffset: Int64, now: Timestamp
-    ) -> Bool {
-        let segment = active
-        let used = segment.size + Int64(pending)
-        guard used > 0 else { return !segment.canHold(lastOffset) }
-        if segment.wasCut { return true }
-        if used + Int64(size) > min(config.segmentBytes, Int64(Int32.max)) { return true }
-        if !segment.canHold(lastOffset) { return true }
-        let limit = config.segmentBytesOfIndex
-        if Int64(segment.index.count) * Int64(OffsetEntry.byteCount) >= limit
-            || Int64(segment.times.count + 1) * Int64(TimeEntry.byteCount) > limit
-        {
-            return true
-        }
-        // By the records' clock where they have one, as Kafka does, so that old data loaded today rolls as it would
-        // have rolled then.
-        let waited =
-            segment.firstTimestamp.flatMap { $0 >= 0 ? header.maxTimestamp.subtracting($0) : nil }
-            ?? (now.milliseconds - segment.createdAt.milliseconds)
-        return waited > rollAfterMs(segment)
-    }
-
-    /// `segment.ms` less a jitter that is always the same for a segment.
-    func rollAfterMs(_ segment: Segment) -> Int64 {
-        // Only closed segments are compacted.
-        if config.cleanupCompact, config.maxCompactionLagMs < config.segmentMs { return config.maxCompactionLagMs }
-        guard config.segmentJitterMs > 0 else { return config.segmentMs }
-        var seed = UInt64(bitPattern: segment.baseOffset.value)
-        for byte in directory.utf8 { seed = seed &* 0x100_0000_01B3 ^ UInt64(byte) }
-        var generator = SeededGenerator(seed: seed)
-        let jitter = Int64.random(in: 0..<config.segmentJitterMs, using: &generator)
-        return config.segmentMs - min(jitter, config.segmentMs)
-    }
-
-    /// Appends what a leader sent, offsets and epochs as they are. A batch cut off at the end is left out.
-    ///
-    /// - Throws: `unfitting` when a batch is damaged or does not continue this log; those before it are kept.
-    package func appendAsFollower(_ bytes: UnsafeRawBufferPointer, now: Timestamp) throws(LogError)
+    /// Appends a leader's batches unchanged, up to the first one that is incomplete or invalid.
+    /// - Throws: `unfitting` if the first batch is corrupt or does not continue this log.
+    package func appendAsFollower(_ bytes: UnsafeRawBufferPointer, budget: TailBudget? = nil, now: Timestamp)
+        throws(LogError)
         -> FollowerAppend
     {
-        let first = endOffset
-        var expected = endOffset.value
-        var at = 0
-        var headers: [BatchHeader] = []
-        var failure: LogError?
-        var maxTimestamp: Int64 = -1
-        while at < bytes.count {
-            guard let header = try? BatchHeader(bytes.bytes, at: at), header.sizeInBytes <= bytes.count - at
-            else {
-                // Fewer bytes than a batch needs are the usual end of a fetch; the rest is the leader's mistake.
-                if bytes.count - at > 16, bytes[at + 16] != 2 {
-                    failure = .unfitting("invalid batch header at byte \(at)")
-                }
-                break
-            }
-            let batch = UnsafeRawBufferPointer(rebasing: bytes[at..<at + header.sizeInBytes])
-            guard header.baseOffset >= expected, header.lastOffsetDelta >= 0 else {
-                failure = .unfitting("offset \(header.baseOffset) does not follow \(expected - 1)")
-                break
-            }
-            guard batchChecksumHolds(batch, header: header) else {
-                failure = .unfitting("checksum mismatch in the batch at offset \(header.baseOffset)")
-                break
-            }
-            headers.append(header)
-            maxTimestamp = max(maxTimestamp, header.maxTimestamp)
-            expected = header.nextOffset
-            at += header.sizeInBytes
-        }
+        var next = try Self.validHeader(in: bytes, at: 0, logEnd: endOffset)
+        let first = next.map { Offset($0.baseOffset) } ?? endOffset
+        var (position, maxTimestamp) = (0, Int64(-1))
         do {
-            try appendHeaders(headers, bytes, now: now)
+            try appendAtomically(budget, now) { writer throws(DiskError) in
+                while let header = next {
+                    let batch = UnsafeRawBufferPointer(
+                        rebasing: bytes[position..<position + header.sizeInBytes])
+                    sequencer.noteGap(before: header)
+                    try stage(
+                        header, batch, header.isControl ? TransactionMarker(batch.bytes, header) : nil,
+                        writer, now)
+                    (position, maxTimestamp) = (
+                        position + batch.count, max(maxTimestamp, header.maxTimestamp)
+                    )
+                    // An invalid batch is the first of the next fetch, and is reported then.
+                    next = try? Self.validHeader(in: bytes, at: position, logEnd: endOffset)
+                }
+            }
         } catch {
             throw .disk(error)
         }
-        if headers.isEmpty, let failure { throw failure }
         return FollowerAppend(
-            first: headers.first.map { Offset($0.baseOffset) } ?? first, end: endOffset, byteCount: at,
+            first: first, end: endOffset, byteCount: position,
             maxTimestamp: Timestamp(milliseconds: maxTimestamp))
     }
 
-    /// The same of bytes that lie in an array.
     package func appendAsFollower(_ bytes: [UInt8], now: Timestamp) throws(LogError) -> FollowerAppend {
         let outcome: Result<FollowerAppend, LogError> = bytes.withUnsafeBytes { bytes in
-            do throws(LogError) { return .success(try appendAsFollower(bytes, now: now)) } catch { return .failure(error) }
+            do throws(LogError) { return .success(try appendAsFollower(bytes, now: now)) } catch {
+                return .failure(error)
+            }
         }
         return try outcome.get()
     }
 
-    private func appendHeaders(
-        _ headers: [BatchHeader], _ bytes: UnsafeRawBufferPointer, now: Timestamp
-    ) throws(DiskError) {
-        try prepareActive()
-        forgetWritten()
-        let mark = BurstMark(self)
-        undo.removeAll(keepingCapacity: true)
-        do {
-            var start = 0
-            var at = 0
-            var firstPending = 0
-            for (index, header) in headers.enumerated() {
-                producerStates.noteGap(from: index == 0 ? endOffset.value : headers[index - 1].nextOffset, to: header)
-                if mustRoll(
-                    adding: header.sizeInBytes, pending: at - start, header: header,
-                    lastOffset: header.lastOffset,
-                    now: now)
-                {
-                    try commit(headers[firstPending..<index], bytes, start..<at, now: now)
-                    // Across a hole too large for an index the new segment begins where the data does.
-                    let leavesGap = !active.canHold(header.lastOffset) && endOffset.value < header.baseOffset
-                    if leavesGap { endOffset = Offset(header.baseOffset) }
-                    try roll(leavingGap: leavesGap, now: now)
-                    start = at
-                    firstPending = index
-                }
-                if header.producerID >= 0 {
-                    undo.append((header.producerID, producerStates[header.producerID]))
-                    let marker = header.isControl ? TransactionMarker(bytes.bytes.extracting(at..<at + header.sizeInBytes), header) : nil
-                    note(header, marker, now: now)
-                }
-                at += header.sizeInBytes
+    /// Nil if the batch is incomplete, as the last one of a fetch may be.
+    private static func validHeader(in bytes: UnsafeRawBufferPointer, at position: Int, logEnd: Offset)
+        throws(LogError) -> BatchHeader?
+    {
+        let (available, magicPosition) = (bytes.count - position, 16)
+        guard available > magicPosition else { return nil }
+        guard let header = try? BatchHeader(bytes.bytes, at: position), header.sizeInBytes <= available else {
+            if bytes[position + magicPosition] != 2 {
+                throw .unfitting("invalid batch header at byte \(position)")
             }
-            try commit(headers[firstPending...], bytes, start..<at, now: now)
+            return nil
+        }
+        guard header.baseOffset >= logEnd.value, header.lastOffsetDelta >= 0 else {
+            throw .unfitting("offset \(header.baseOffset) does not follow \(logEnd.value - 1)")
+        }
+        guard
+            batchChecksumHolds(
+                UnsafeRawBufferPointer(rebasing: bytes[position..<position + header.sizeInBytes]),
+                header: header)
+        else {
+            throw .unfitting("checksum mismatch in the batch at offset \(header.baseOffset)")
+        }
+        return header
+    }
+
+    /// Readers see all the batches that `body` stages, or after an error none.
+    private func appendAtomically(
+        _ budget: TailBudget?, _ now: Timestamp, _ body: (SegmentWriter) throws(DiskError) -> Void
+    )
+        throws(DiskError)
+    {
+        try prepareActive()
+        let writer = openWriter()
+        writer.begin()
+        let saved = (
+            sequencer: sequencer.beginAppend(), store: store.savepoint, snapshots: snapshots.offsets.count
+        )
+        do {
+            try body(writer)
+            try writer.write(to: store, budget: budget, indexInterval: config.indexIntervalBytes, now: now)
         } catch {
-            takeBack(mark)
+            writer.begin()
+            snapshots.rollBack(toCount: saved.snapshots, in: store)
+            store.rollBack(to: saved.store)
+            sequencer.rollBack(to: saved.sequencer)
+            // An empty segment may have been replaced by a later one.
+            sequencer.skip(to: active.baseOffset)
+            publish()
             throw error
         }
-        showAppended()
-        reserveAhead()
+        if writer.writtenBytes > 0 { publishGrowth(writer.boundaries) }
+        active.preallocate(config, disk)
     }
 
-    private func commit(
-        _ headers: ArraySlice<BatchHeader>, _ bytes: UnsafeRawBufferPointer, _ range: Range<Int>,
-        now: Timestamp
+    private func stage(
+        _ header: BatchHeader, _ bytes: UnsafeRawBufferPointer, _ marker: TransactionMarker?,
+        _ writer: SegmentWriter, _ now: Timestamp
     ) throws(DiskError) {
-        guard !range.isEmpty else { return }
-        let segment = active
-        pieces.append(UnsafeRawBufferPointer(rebasing: bytes[range]))
-        let run = try writePieces(range.count)
-        for header in headers { take(header, into: segment) }
-        written.append(WrittenRun(run, upTo: endOffset))
-        sizeBytes += Int64(range.count)
-        dirt.isActiveDirty = true
-        if unsyncedSince == nil { unsyncedSince = now }
+        if active.mustRoll(before: header, stagedBytes: writer.stagedBytes, config, now: now) {
+            try writer.write(to: store, budget: nil, indexInterval: config.indexIntervalBytes, now: now)
+            // After a gap that is too large for an index, the new segment starts at the batch.
+            let leavesGap = !active.canHold(header.lastOffset) && endOffset.value < header.baseOffset
+            if leavesGap { sequencer.skip(to: Offset(header.baseOffset)) }
+            try roll(leavingGap: leavesGap, now: now)
+        }
+        writer.stage(header, bytes, logEnd: endOffset)
+        if let aborted = sequencer.append(header, marker, now: now) { active.aborted.append(aborted) }
     }
-}
 
-extension Int64 {
-    /// Stops at the ends of what there is: clients choose their timestamps, and operators their times.
-    func subtracting(_ other: Int64) -> Int64 {
-        let (difference, overflow) = subtractingReportingOverflow(other)
-        return overflow ? (self < 0 ? .min : .max) : difference
+    /// Call before the active segment grows or is sealed.
+    func prepareActive() throws(DiskError) {
+        try store.truncateTrailingBytes()
+        if active.areTimesKnown { return }
+        if try !active.loadTimes(disk, end: endOffset) { try indexes.rebuild(active) }
+        try active.loadFirstTimestamp(disk)
     }
-    func adding(_ other: Int64) -> Int64 {
-        let (sum, overflow) = addingReportingOverflow(other)
-        return overflow ? (self < 0 ? .min : .max) : sum
-    }
-}
 
-extension LogConfig {
-    /// An index at least holds a few entries, whatever the configuration says.
-    fileprivate var segmentBytesOfIndex: Int64 { max(segmentIndexBytes, 64) }
+    // MARK: - Rolling
+
+    /// The next fsync makes it durable.
+    func roll(leavingGap: Bool = false, now: Timestamp) throws(DiskError) {
+        try store.roll(at: endOffset, leavingGap: leavingGap, now: now) { () throws(DiskError) in
+            try snapshots.write(sequencer.producers, at: endOffset, in: store)
+        }
+        if config.preallocate { active.reserve(upTo: config.segmentBytes, disk) }
+    }
+
+    func rollNow(_ now: Timestamp) throws(LogError) {
+        do {
+            try prepareActive()
+            try roll(now: now)
+        } catch {
+            throw .disk(error)
+        }
+        publishGrowth()
+    }
+
+    /// Rolls if the active segment has been open for `segment.ms` by the broker's clock.
+    package func rollIfDue(now: Timestamp) throws(LogError) -> Bool {
+        guard active.size > 0, now.milliseconds - active.createdAt.milliseconds > active.rollAfterMs(config)
+        else { return false }
+        try rollNow(now)
+        return true
+    }
+
+    // MARK: - After an append
+
+    package var writtenBytes: Int { writer?.writtenBytes ?? 0 }
+
+    /// Copies the last append, whose bytes must still be valid, into the journal.
+    /// - Parameter isContinuous: all earlier records are in the journal, or durable.
+    /// - Returns: the number of the write that will hold it. Nil if the journal is full.
+    package func journal(into journal: Journal, isContinuous: Bool, waiter: UInt64) -> UInt64? {
+        writer?.append(to: journal, isContinuous: isContinuous, waiter: waiter)
+    }
+
+    package func takeWriteBack() -> (file: FileID, position: Int64, count: Int)? {
+        active.takeWriteback().map { (active.log, $0.lowerBound, $0.count) }
+    }
 }

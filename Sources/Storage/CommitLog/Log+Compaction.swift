@@ -1,67 +1,123 @@
-import Ports
-import Vocabulary
+package import Ports
+import Records
+package import Vocabulary
 
-/// Compaction as the log sees it: a segment that takes the place of an older one.
 extension Log {
-    /// Gives what compaction made of some segments a name that says whose place it takes. Should the log be cut before it does, the name goes.
-    /// - Returns: false when one of them is gone, or another one by now.
-    func announce(_ old: ArraySlice<SegmentView>, as fresh: Segment) throws(DiskError) -> Bool {
-        guard let first = old.first, let last = old.last, place(of: old) != nil else { return false }
-        let path = LogPaths.compacted(directory, first.baseOffset..<last.endOffset)
-        try disk.rename(LogPaths.file(directory, first.baseOffset, ".log") + LogPaths.cleaned, to: path)
-        announcedCompaction = (path, try .init(fresh, end: last.endOffset, disk))
-        try updateManifest(force: true)
+    package enum CompactionNeed: Sendable {
+        case none
+        /// There will be a plan once a checkpoint covers the segments.
+        case checkpoint
+        case plan(CompactionPlan)
+    }
+
+    /// Rolls the active segment if a deadline or a repair requires it.
+    ///
+    /// - Parameter settled: the checkpointed recovery point. The journal may still write to later segments.
+    package func compactionNeed(
+        now: Timestamp, highWatermark: Offset, settled: Offset, limit: RemovalLimit = .unlimited
+    ) throws(LogError) -> CompactionNeed {
+        compaction.forgetUnreadable(in: 0..<segments[0].baseOffset)
+        var planner: CompactionPlanner {
+            CompactionPlanner(self, highWatermark: highWatermark, limit: limit, now: now)
+        }
+        if try planner.mustRoll() { try rollNow(now) }
+        return try planner.need(settled: settled)
+    }
+
+    /// Whether an expired tombstone or marker waits for another replica.
+    package func isRemovalBlocked(by limit: RemovalLimit, now: Timestamp) -> Bool {
+        compaction.progress.pending.contains { $0.horizon <= now.milliseconds && !limit.allows($0, now: now) }
+    }
+
+    /// Puts the prepared segment in the place of `old`.
+    func replace(_ old: ArraySlice<SegmentView>, now: Timestamp) throws(DiskError) -> Bool {
+        guard let first = old.first, let last = old.last,
+            try store.replace(old, now: now, removal: fileRemoval(after: now))
+        else {
+            return false
+        }
+        compaction.forgetUnreadable(in: first.baseOffset..<last.endOffset)
+        publish(afterCompaction: true)
         return true
     }
 
-    /// The log is cut: what was compacted of it may be of another history.
-    func dropAnnounced() throws(DiskError) {
-        if let path = announcedCompaction?.path { try disk.remove(path) }
-        announcedCompaction = nil
-    }
+    // MARK: - Removal history
 
-    private func place(of old: ArraySlice<SegmentView>) -> Range<Int>? {
-        guard let first = old.first, let start = segments.firstIndex(where: { $0.baseOffset == first.baseOffset }), start + old.count < segments.count,
-            zip(segments[start...], old).allSatisfy({ $0.log == $1.log && $0.size == $1.size })
-        else { return nil }
-        return start..<start + old.count
-    }
+    var removalsPath: String { directory + "/" + RemovalHistory.fileName }
 
-    /// Puts what was announced in their place; its name is on the disk. An error leaves the old ones where they were.
-    @_optimize(none)
-    func replace(_ old: ArraySlice<SegmentView>, now: Timestamp) throws(DiskError) -> Bool {
-        guard let first = old.first, let compacted = announcedCompaction?.path, let place = place(of: old) else { return false }
-        announcedCompaction = nil
-        var renamed: [(from: String, to: String)] = []
-        func rename(_ from: String, _ to: String) throws(DiskError) {
-            try disk.rename(from, to: to)
-            renamed.append((from, to))
+    /// - Parameter probes: also look at a log whose cleanup policy is not `compact`.
+    func loadRemovals(isStored: Bool, probes: Bool, now: Timestamp) throws(DiskError) {
+        if isStored, let history = try disk.readWhole(removalsPath).flatMap(RemovalHistory.decode) {
+            return compaction.setRemovals(history, isStored: true)
         }
-        let fresh: Segment
+        let scansAll = config.cleanupCompact || isStored
+        if scansAll || probes { try compaction.scan(segments, scansAll: scansAll, now: now) }
+    }
+
+    /// The offset up to which compaction has removed no record, at most `limit`.
+    package func uncompactedEnd(atMost limit: Offset) throws(LogError) -> Offset {
+        guard
+            config.cleanupCompact || compaction.removals.mark.offset > 0
+                || compaction.progress.cleanOffset > 0
+        else {
+            return limit
+        }
+        var end = startOffset
         do throws(DiskError) {
-            for segment in old {
-                for suffix in [".log", ".index", ".timeindex", ".txnindex"] {
-                    let path = LogPaths.file(directory, segment.baseOffset, suffix)
-                    if disk.exists(path) { try rename(path, path + LogPaths.deleted) }
+            for segment in segments {
+                var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
+                var position: Int64 = 0
+                while end < limit, case .batch(let header) = try scanner.header(at: position) {
+                    position += Int64(header.sizeInBytes)
+                    if header.nextOffset <= end.value { continue }
+                    if header.baseOffset > end.value || header.recordCount <= header.lastOffsetDelta {
+                        return end
+                    }
+                    end = Offset(header.nextOffset)
                 }
             }
-            for suffix in [".index", ".timeindex", ".txnindex"] {
-                let path = LogPaths.file(directory, first.baseOffset, suffix)
-                if disk.exists(path + LogPaths.cleaned) { try rename(path + LogPaths.cleaned, path) }
-            }
-            try rename(compacted, LogPaths.file(directory, first.baseOffset, ".log"))
-            let hasAborted = disk.exists(LogPaths.file(directory, first.baseOffset, ".txnindex"))
-            fresh = try Segment.open(disk, directory, first.baseOffset, hasAborted: hasAborted, now: now)
         } catch {
-            for (from, to) in renamed.reversed() { try? disk.rename(to, to: from) }
-            throw error
+            throw .disk(error)
         }
-        let deleted = renamed.map(\.to).filter { $0.hasSuffix(LogPaths.deleted) }
-        for (index, segment) in segments[place].enumerated() { noteDeleted(segment, index == 0 ? deleted : [], now: now) }
-        segments.replaceSubrange(place, with: [fresh])
-        sizeBytes += fresh.size
-        unreadableBatches.removeAll { first.baseOffset < $0.upperBound && $0.upperBound <= old[old.endIndex - 1].endOffset }
-        show(afterRewrite: true)
-        return true
+        return min(end, limit)
+    }
+
+    /// Spares the next start its scan. Call only when no earlier release can run on this log again.
+    package func storeRemovals() throws(DiskError) {
+        // The scan is also what finds unreadable batches, and it is cheaper than a file for a small log.
+        guard !compaction.areRemovalsStored, compaction.unreadableBatches.isEmpty,
+            compaction.removals.mark.offset > 0
+                || config.cleanupCompact && (segments.count > 1 || sizeBytes > CompactionState.probeBytes)
+        else { return }
+        try setRemovals(compaction.removals, stores: true)
+    }
+
+    /// Deletes all records, in order to copy `source` from its start.
+    package func beginCopy(of source: RemovalHistory.Source, at start: Offset, stores: Bool, now: Timestamp)
+        throws(LogError)
+    {
+        if sizeBytes > 0 || endOffset != start || !sequencer.producers.isEmpty {
+            try truncateFully(startAt: start, now: now)
+        }
+        do { try setRemovals(compaction.removals.copying(from: source, now: now), stores: stores) } catch {
+            throw .disk(error)
+        }
+    }
+
+    /// The log continues with records that do not come from the source of its unfinished copy.
+    package func abandonCopy(now: Timestamp) throws(DiskError) {
+        try setRemovals(compaction.removals.limited(to: endOffset, now: now), stores: false)
+    }
+
+    /// For a log that is an exact copy of `original`.
+    package func takeRemovals(of original: Log) throws(DiskError) {
+        try setRemovals(original.compaction.removals, stores: original.compaction.areRemovalsStored)
+    }
+
+    private func setRemovals(_ history: RemovalHistory, stores: Bool) throws(DiskError) {
+        let isStored = stores || compaction.areRemovalsStored
+        if isStored { try disk.replaceWhole(removalsPath, history.encode(), directory: directory) }
+        compaction.setRemovals(history, isStored: isStored)
+        reader.show(history)
     }
 }

@@ -2,6 +2,42 @@ package import Ports
 package import Vocabulary
 
 extension Log {
+    /// Makes the directory and the first, empty segment. Nothing is synced yet: the first sync does it.
+    ///
+    /// - Throws: `.disk` with `.exists` when there is a log with records in it already.
+    @_optimize(none)
+    package static func create(
+        disk: any Disk, checkpoints: Checkpoints? = nil, topicPartition: TopicPartition, topicID: TopicID, config: LogConfig,
+        startOffset: Offset = 0, now: Timestamp
+    ) throws(LogError) -> Log {
+        let log = Log(
+            disk: disk, checkpoints: checkpoints, topicPartition: topicPartition, topicID: topicID, config: config,
+            startOffset: startOffset)
+        do throws(DiskError) {
+            try disk.createDirectory(log.directory)
+            // Never over a log that is there: that one is to be opened.
+            let names = try disk.list(log.directory).map(\.name)
+            if let found = names.first(where: { $0.hasSuffix(".log") }) {
+                let path = log.directory + "/" + found
+                let file = try disk.open(path, .existing)
+                defer { disk.close(file) }
+                guard try disk.size(file) == 0 else { throw DiskError(.exists, "create", path) }
+            }
+            for name in names where ManifestFiles.Name.parse(name) != nil || name == RemovalHistory.fileName {
+                try disk.remove(log.directory + "/" + name)
+            }
+            try checkpoints?.willMake(topicPartition, topicID)
+            try log.store.createSegment(at: startOffset, now: now)
+            try log.writeMetadata()
+        } catch {
+            log.store.close()
+            throw .disk(error)
+        }
+        log.store.syncs.directoryCreated()
+        log.publish()
+        return log
+    }
+
     /// Opens a log that is there already.
     ///
     /// After a clean stop that is a handful of system calls; else everything behind the recovery point is read and
@@ -25,10 +61,10 @@ extension Log {
             let log = Log(
                 disk: disk, checkpoints: checkpoints, topicPartition: topicPartition, topicID: id, config: config,
                 startOffset: start.logStartOffset ?? 0)
-            try log.manifest.load(inventory.manifests)
+            try log.store.manifest.load(inventory.manifests)
             var recovery = try Recovery(log: log, start: start, inventory: inventory, now: now)
             do { try recovery.run() } catch {
-                for segment in log.segments { segment.close(disk) }
+                log.store.close()
                 throw error
             }
             // What was lost must not be vouched for when the log has grown again.
@@ -36,17 +72,15 @@ extension Log {
                 try checkpoints?.willCut(topicPartition, id, to: log.recoveryPoint)
             }
             // After a crash the manifest may be in the page cache only.
-            try log.updateManifest(force: !start.clean || !log.manifest.isNewestReadable)
+            try log.store.updateManifest(force: !start.clean || !log.store.manifest.isNewestReadable)
             if !isWritten {
                 if id != .zero { try log.writeMetadata() }
-                log.isInPlace = false
-                log.dirt.isRootDirty = true
+                log.store.syncs.directoryCreated()
             } else if !recovery.report.wasClean {
                 // It may be in the page cache only, and without it nobody knows whose the journal's entries are.
-                log.dirt.add(try disk.open(directory + "/" + LogPaths.metadata, .existing), temporary: true)
+                log.store.syncs.add(try disk.open(directory + "/" + LogPaths.metadata, .existing), closing: true)
             }
-            log.active.releaseMissingIndexes()
-            log.show()
+            log.publish()
             return (log, recovery.report)
         } catch let error as DiskError {
             throw .disk(error)
@@ -57,13 +91,20 @@ extension Log {
         }
     }
 
+    private func writeMetadata() throws(DiskError) {
+        let text = PartitionMetadata.encode(topicID, partition: checkpoints == nil ? nil : topicPartition.partition)
+        store.syncs.add(try disk.writeWhole(directory + "/" + LogPaths.metadata, text), closing: true)
+        store.syncs.directoryChanged()
+    }
+
     private static func findTopicID(
         _ disk: any Disk, _ partition: TopicPartition, _ inventory: Inventory, expected: TopicID?
     ) throws -> (TopicID, isWritten: Bool) {
         let path = partition.description + "/" + LogPaths.metadata
-        guard inventory.hasMetadata, let bytes = try disk.readWhole(path),
-            let found = PartitionMetadata.decode(bytes)
-        else { return (expected ?? .zero, false) }
+        guard inventory.hasMetadata, let bytes = try disk.readWhole(path) else { return (expected ?? .zero, false) }
+        // Much cheaper than parsing.
+        if let expected, bytes == PartitionMetadata.encode(expected, partition: partition.partition) { return (expected, true) }
+        guard let found = PartitionMetadata.decode(bytes) else { return (expected ?? .zero, false) }
         if let expected, expected != .zero, expected != found {
             throw LogError.inconsistentTopicID(path: path, expected: expected, found: found)
         }

@@ -188,8 +188,8 @@ package struct LogCompaction {
         // From here on a start finishes it.
         let isAnnounced = try replace { log throws(LogError) in
             do throws(DiskError) {
-                guard log.truncationCount == plan.truncationCount, try log.announce(old, as: fresh) else { return false }
-                manifest = (try log.manifest.openNewest(), log.manifest.generation)
+                guard log.compaction.truncationCount == plan.truncationCount, try log.store.prepareReplacement(of: old, by: fresh) else { return false }
+                manifest = (try log.store.manifest.openNewest(), log.store.manifest.generation)
                 return true
             } catch {
                 throw .disk(error)
@@ -202,7 +202,7 @@ package struct LogCompaction {
         try disk.sync(.directory(directory))
         let isPlaced = try replace { log throws(LogError) in
             do throws(DiskError) {
-                try log.manifest.remove(before: manifest.generation)
+                try log.store.manifest.remove(before: manifest.generation)
                 return try log.replace(old, now: time)
             } catch {
                 throw .disk(error)
@@ -269,7 +269,7 @@ package struct LogCompaction {
     private func recordRemoval(below offset: Offset, _ replace: Replace) throws {
         var (old, isStored, path) = (RemovalHistory(), false, "")
         _ = try replace { log throws(LogError) in
-            (old, isStored, path) = (log.removals, log.areRemovalsStored, log.removalsPath)
+            (old, isStored, path) = (log.compaction.removals, log.compaction.areRemovalsStored, log.removalsPath)
             return true
         }
         let new = old.removing(below: offset, now: now)
@@ -279,9 +279,9 @@ package struct LogCompaction {
             try disk.sync(.file(file))
         }
         _ = try replace { log throws(LogError) in
-            guard log.removals == old, log.areRemovalsStored == isStored, log.truncationCount == plan.truncationCount else { throw .stale }
+            guard log.compaction.removals == old, log.compaction.areRemovalsStored == isStored, log.compaction.truncationCount == plan.truncationCount else { throw .stale }
             do throws(DiskError) { if isStored { try disk.rename(path + LogPaths.cleaned, to: path) } } catch { throw .disk(error) }
-            log.removals = new
+            log.compaction.setRemovals(new, isStored: isStored)
             return true
         }
         if isStored { try disk.sync(.directory(directory)) }
@@ -291,8 +291,8 @@ package struct LogCompaction {
         if plan.reason == .repair { return }
         let progress = CompactionProgress(cleanOffset: min(gathered, plan.end), isUnfinished: gathered < plan.end, pending: filter?.pending ?? [])
         _ = try replace { log throws(LogError) in
-            guard log.truncationCount == plan.truncationCount else { throw .stale }
-            log.compaction = progress
+            guard log.compaction.truncationCount == plan.truncationCount else { throw .stale }
+            log.compaction.roundEnded(progress)
             return true
         }
     }

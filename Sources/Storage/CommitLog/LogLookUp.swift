@@ -152,7 +152,7 @@ package struct LogLookUp: Sendable {
         }
         if let end = reader.repairLimit(after: place.position, in: segment.log) { count = min(count, Int(end - place.position)) }
         if wanted.verifies {
-            let known = verified.flatMap { $0.file == segment.log && $0.position == place.position ? $0.byteCount : nil }
+            let known = verified.flatMap { $0.file == segment.file && $0.position == place.position ? $0.byteCount : nil }
             count = try segment.validBytes(from: place, count: count, verified: known ?? 0, disk, mayWait: mayWait)
             if count == 0 { return .damaged(position: place.position, detail: "batch checksum or offset mismatch") }
         }
@@ -163,7 +163,7 @@ package struct LogLookUp: Sendable {
             findings.cut = (base.value...base.value, place.position + Int64(count))
         }
         let slice = LogSlice(
-            file: segment.log, position: place.position, byteCount: count,
+            file: segment.file, position: place.position, byteCount: count,
             firstOffset: Offset(place.baseOffset), hasSuccessor: wanted.bound > segment.endOffset,
             isCut: Int64(count) < available, nextOffset: nextOffset)
         let isExhausted = wanted.skipsEmpty && place.isEmpty && place.position + Int64(place.size) == segment.size

@@ -7,7 +7,7 @@ extension LogReader {
     /// Whole batches from the one that holds `from` on, about `maxBytes`; none at the log's end.
     package func batches(from: Offset, maxBytes: Int) throws(LogError) -> [UInt8] {
         guard let slice = try read(from: from, maxBytes: maxBytes, bound: endOffset, minOneBatch: true) else { return [] }
-        do throws(DiskError) { return try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount) } catch { throw .disk(error) }
+        do throws(DiskError) { return try slice.readBytes(from: disk) } catch { throw .disk(error) }
     }
 
     /// The same as a consumer sees them: below `bound`, and with their aborted transactions if `tellsAborted`.
@@ -21,7 +21,7 @@ extension LogReader {
             case .lookUp(let lookUp): try lookUp.run(mayWait: true)
             }
         guard let slice else { return ([], []) }
-        do throws(DiskError) { return (try disk.readBytes(slice.file, at: slice.position, count: slice.byteCount), slice.aborted) } catch {
+        do throws(DiskError) { return (try slice.readBytes(from: disk), slice.aborted) } catch {
             throw .disk(error)
         }
     }
@@ -30,7 +30,7 @@ extension LogReader {
         /// Up to there all checksums hold.
         case sound(upTo: Offset, byteCount: Int)
         /// - segmentEnd: where the next segment begins.
-        case damaged(Log.Damage, segmentEnd: Offset)
+        case damaged(LogRepair.Damage, segmentEnd: Offset)
     }
 
     /// Looks whether the checksums hold of about `maxBytes` from `start` on; the records from `bound` on are left alone.
@@ -61,14 +61,14 @@ extension LogReader {
     private func check(
         _ segment: SegmentView, from place: BatchPlace, upTo bound: Offset, maxBytes: Int
     ) throws(DiskError) -> Soundness {
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size, chunk: min(maxBytes, 1 << 20))
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: min(maxBytes, 1 << 20))
         let epochs = history
         var (at, next) = (place.position, Offset(place.baseOffset))
         // The checksum covers neither offset nor epoch. Compaction leaves gaps; an offset that is too high for what follows has rotted.
         var doubt: (position: Int64, offset: Offset)?
         func damaged() -> Soundness {
             let found = doubt ?? (at, next)
-            return .damaged(Log.Damage(path: segment.path, position: found.position, offset: found.offset), segmentEnd: segment.endOffset)
+            return .damaged(LogRepair.Damage(path: segment.path, position: found.position, offset: found.offset), segmentEnd: segment.endOffset)
         }
         while at - place.position < Int64(maxBytes) || doubt != nil, next < bound || doubt != nil {
             switch try scanner.checkedHeader(at: at) {

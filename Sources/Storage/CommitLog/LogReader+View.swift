@@ -105,7 +105,7 @@ extension LogReader.View {
         }
         return .slice(
             LogSlice(
-                file: segments[index].log, position: start.position, byteCount: Int(count),
+                file: segments[index].file, position: start.position, byteCount: Int(count),
                 firstOffset: Offset(start.baseOffset), hasSuccessor: wanted.bound > end,
                 isCut: count < available, nextOffset: nextOffset))
     }

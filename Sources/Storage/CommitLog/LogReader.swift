@@ -136,12 +136,13 @@ extension LogReader {
     /// The active segment has grown by these batches.
     /// - Returns: false when another one is the active one by now: then all is to be shown.
     func grew(
-        _ active: FileID, size: Int64, endOffset: Offset, maxTimestamp: Int64, by batches: [Boundaries.Recent],
+        _ active: SegmentFile, size: Int64, endOffset: Offset, maxTimestamp: Int64, by batches: [Boundaries.Recent],
         epochs: LeaderEpochs
     ) -> Bool {
         view.withLock { view in
             let last = view.segments.count - 1
-            guard view.segments[last].log == active else { return false }
+            guard view.segments[last].log == active.id else { return false }
+            view.segments[last].file = active
             view.segments[last].size = size
             view.segments[last].endOffset = endOffset
             view.segments[last].maxTimestamp = maxTimestamp
@@ -150,6 +151,8 @@ extension LogReader {
             return true
         }
     }
+
+    func releaseCaches() { view.withLock { $0.places = Boundaries() } }
 
     func setPartialRepair(_ repair: (file: FileID, batch: Range<Int64>)?) { view.withLock { $0.partialRepair = repair } }
 

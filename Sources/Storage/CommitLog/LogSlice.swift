@@ -1,9 +1,9 @@
 package import Ports
 package import Vocabulary
 
-/// Whole batches in one segment's file, for `sendfile` or a read.
+/// Whole batches in one segment, for `sendfile` or a read.
 package struct LogSlice: Equatable, Sendable {
-    package let file: FileID
+    package let file: SegmentFile
     package let position: Int64
     package let byteCount: Int
     /// The first batch's base offset; it may lie before the offset that was asked for.
@@ -18,7 +18,7 @@ package struct LogSlice: Equatable, Sendable {
     package internal(set) var aborted: [AbortedTransaction] = []
 
     package init(
-        file: FileID, position: Int64, byteCount: Int, firstOffset: Offset, hasSuccessor: Bool = false,
+        file: SegmentFile, position: Int64, byteCount: Int, firstOffset: Offset, hasSuccessor: Bool = false,
         isCut: Bool = false, nextOffset: Offset? = nil
     ) {
         self.file = file
@@ -29,6 +29,9 @@ package struct LogSlice: Equatable, Sendable {
         self.isCut = isCut
         self.nextOffset = nextOffset
     }
+
+    /// May block on the disk.
+    package func readBytes(from disk: any Disk) throws(DiskError) -> [UInt8] { try file.readBytes(at: position, count: byteCount, disk) }
 }
 
 /// An answer to a question about time (KIP-79, KIP-734).

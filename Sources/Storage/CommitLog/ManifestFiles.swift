@@ -6,7 +6,7 @@ import Vocabulary
 /// A roll appends to the newest generation, and any other change writes a new one. Older ones are removed
 /// once it is durable, and the newest readable one counts.
 /// Having no manifest is always safe: it only weakens `SegmentCheck`.
-struct ManifestFiles {
+final class ManifestFiles {
     /// `manifest.<generation>.<first offset>.tmp`.
     ///
     /// Releases that do not maintain the manifest delete `*.tmp` when they open a log, so a rollback cannot
@@ -55,7 +55,7 @@ struct ManifestFiles {
 
     private func path(_ name: Name) -> String { directory + "/" + name.text }
 
-    mutating func load(_ found: [Name]) throws(DiskError) {
+    func load(_ found: [Name]) throws(DiskError) {
         names = found.sorted { $0.generation < $1.generation }
         generation = names.last?.generation ?? 0
         for name in names.reversed() where current == nil {
@@ -67,7 +67,7 @@ struct ManifestFiles {
     }
 
     /// Records where a log with a single segment starts, before it gets a second one.
-    mutating func begin(at firstOffset: Offset) throws(DiskError) {
+    func begin(at firstOffset: Offset) throws(DiskError) {
         guard names.isEmpty else { return }
         let name = Name(generation: 0, firstOffset: firstOffset)
         disk.close(try disk.open(path(name), .create))
@@ -77,7 +77,7 @@ struct ManifestFiles {
 
     /// Writes the next generation. The caller fsyncs the file and the directory, and closes the file.
     /// - Returns: nil if space or descriptors ran out. The outdated generations have been removed then.
-    mutating func write(_ manifest: SegmentManifest, firstOffset: Offset) throws(DiskError) -> FileID? {
+    func write(_ manifest: SegmentManifest, firstOffset: Offset) throws(DiskError) -> FileID? {
         let name = Name(generation: generation + 1, firstOffset: firstOffset)
         do {
             let bytes = manifest.encode()
@@ -97,7 +97,7 @@ struct ManifestFiles {
 
     /// Extends the newest generation. The caller fsyncs and closes the file.
     /// - Returns: nil if a new generation must be written instead.
-    fileprivate mutating func append(_ tail: [SegmentManifest.Entry]) throws(DiskError) -> FileID? {
+    private func append(_ tail: [SegmentManifest.Entry]) throws(DiskError) -> FileID? {
         guard appendsLeft > 0, let name = names.last else { return nil }
         let bytes = SegmentManifest(entries: tail).encode()
         var opened: FileID?
@@ -125,7 +125,7 @@ struct ManifestFiles {
         return try disk.open(path(name), .existing)
     }
 
-    mutating func advance(to firstOffset: Offset) throws(DiskError) {
+    func advance(to firstOffset: Offset) throws(DiskError) {
         guard let old = names.last, old.firstOffset < firstOffset else { return }
         let new = Name(generation: old.generation, firstOffset: firstOffset)
         do { try disk.rename(path(old), to: path(new)) } catch {
@@ -137,14 +137,14 @@ struct ManifestFiles {
     }
 
     /// Call once `generation` is durable.
-    mutating func remove(before generation: Int) throws(DiskError) {
+    func remove(before generation: Int) throws(DiskError) {
         while names.count > 1, names[1].generation <= generation {
             try disk.remove(path(names[0]))
             names.removeFirst()
         }
     }
 
-    fileprivate mutating func removeAll() throws(DiskError) {
+    private func removeAll() throws(DiskError) {
         for name in names { try disk.remove(path(name)) }
         names = []
         current = nil
@@ -152,33 +152,35 @@ struct ManifestFiles {
     }
 
     /// Durably removes the manifest, before a change that would look like a loss.
-    mutating func discard() throws(DiskError) {
+    func discard() throws(DiskError) {
         if names.isEmpty { return }
         try removeAll()
         try disk.sync(.directory(directory))
     }
-}
 
-extension Log {
     /// Records appends and rolls without visiting the older segments. The next sync makes them durable.
-    /// - Returns: false if `updateManifest` is needed.
-    func extendManifest() throws(DiskError) -> Bool {
-        guard !manifest.needsFullUpdate, manifest.current?.replacement == announcedCompaction?.entry,
-            let count = manifest.current?.entries.count, let last = manifest.current?.entries.last,
+    /// - Returns: false if `update` is needed.
+    func extend(_ segments: [Segment], replacement: SegmentManifest.Entry?, _ syncs: SyncTracker)
+        throws(DiskError) -> Bool
+    {
+        guard !needsFullUpdate, current?.replacement == replacement,
+            let count = current?.entries.count, let last = current?.entries.last,
             count <= segments.count, segments[count - 1].baseOffset == last.baseOffset,
-            let tail = try manifestEntries(from: count - 1)
+            let tail = try entries(of: segments, from: count - 1)
         else { return false }
         if tail == [last] { return true }
-        guard let file = try manifest.append(tail) else { return false }
-        dirt.add(file, temporary: true)
+        guard let file = try append(tail) else { return false }
+        syncs.add(file, closing: true)
         return true
     }
 
     /// - Returns: nil if descriptors ran out.
-    private func manifestEntries(from first: Int) throws(DiskError) -> [SegmentManifest.Entry]? {
+    private func entries(of segments: [Segment], from first: Int) throws(DiskError) -> [SegmentManifest
+        .Entry]?
+    {
         do throws(DiskError) {
             return try (first..<segments.count).map { index throws(DiskError) in
-                let end = index == segments.count - 1 ? nil : endOffset(ofSegment: index)
+                let end = index == segments.count - 1 ? nil : segments[index + 1].baseOffset
                 return try SegmentManifest.Entry(segments[index], end: end, disk)
             }
         } catch {
@@ -188,23 +190,23 @@ extension Log {
     }
 
     /// Writes the manifest if it has changed. The next sync makes it durable.
-    func updateManifest(force: Bool = false) throws(DiskError) {
-        // The metadata log has no checkpoints; the quorum verifies it.
-        guard checkpoints != nil else { return }
+    func update(_ segments: [Segment], replacement: SegmentManifest.Entry?, _ syncs: SyncTracker, force: Bool)
+        throws(DiskError)
+    {
         // The recovery point says all there is to say about most small logs.
-        let isTrivial = segments.count == 1 && active.baseOffset == 0 && active.abortedCount == 0
-        if isTrivial, manifest.firstOffset == nil { return }
-        guard let entries = try manifestEntries(from: 0) else {
-            dirt.isDirectoryDirty = true
-            return try manifest.removeAll()
+        let isTrivial = segments.count == 1 && segments[0].baseOffset == 0 && segments[0].abortedCount == 0
+        if isTrivial, firstOffset == nil { return }
+        guard let entries = try entries(of: segments, from: 0) else {
+            syncs.directoryChanged()
+            return try removeAll()
         }
-        let next = SegmentManifest(entries: entries, replacement: announcedCompaction?.entry)
-        if force || next != manifest.current {
-            dirt.isDirectoryDirty = true
-            if let file = try manifest.write(next, firstOffset: segments[0].baseOffset) {
-                dirt.add(file, temporary: true)
+        let next = SegmentManifest(entries: entries, replacement: replacement)
+        if force || next != current {
+            syncs.directoryChanged()
+            if let file = try write(next, firstOffset: segments[0].baseOffset) {
+                syncs.add(file, closing: true)
             }
         }
-        manifest.needsFullUpdate = false
+        needsFullUpdate = false
     }
 }

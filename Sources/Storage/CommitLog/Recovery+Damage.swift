@@ -16,7 +16,7 @@ extension Recovery {
     }
 
     private func isZero(_ segment: Segment, from position: Int64) throws(DiskError) -> Bool {
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size, chunk: 64 << 10)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: 64 << 10)
         var at = position
         while at < segment.size {
             let count = Int(min(segment.size - at, 64 << 10))
@@ -83,21 +83,19 @@ extension Recovery {
                 dropped += try segment.soundBatches(disk, behind: -1, expected: segment.baseOffset).count
             }
             report.removedFiles.append(String(LogPaths.file("", segment.baseOffset, ".log").dropFirst()))
-            try log.removeFiles(of: segment)
-            log.dirt.forget(segment.log)
+            try log.store.removeSegment(at: index)
         }
         report.droppedBatches += dropped
         if let reason, dropped > 0 {
             report.warnings.append(
                 "\(reason); truncated \(dropped) later batch(es) that were not yet durable")
         }
-        log.segments.removeSubrange(index...)
         mustSync.append(.directory(log.directory))
     }
 
     /// Whether the file ends before the batch at `position` does, and not only because the batch's length is wrong.
     private func endsInside(_ segment: Segment, _ position: Int64) throws(DiskError) -> Bool {
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         let count = Int(segment.size - position)
         guard count >= BatchHeader.byteCount else { return true }
         guard let bytes = try scanner.bytes(at: position, count: count),
@@ -114,7 +112,7 @@ extension Recovery {
     private func hasHole(
         _ segment: Segment, _ range: Range<Int64>, expected: Offset
     ) throws(DiskError) -> Bool {
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size, chunk: 64 << 10)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: 64 << 10)
         var sector = range.lowerBound / Self.sectorSize * Self.sectorSize
         while sector < range.upperBound {
             let from = max(sector, range.lowerBound)

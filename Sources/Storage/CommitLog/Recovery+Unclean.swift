@@ -20,7 +20,7 @@ extension Recovery {
         var end = segment.baseOffset
         segment.bytesSinceEntry = 0
         var scanner = BatchScanner(
-            disk: disk, file: segment.log, end: segment.size, chunk: log.config.indexIntervalBytes + 512)
+            disk: disk, file: segment.file, end: segment.size, chunk: log.config.indexIntervalBytes + 512)
         while true {
             switch try scanner.header(at: position) {
             case .end: return .sound(end)
@@ -43,9 +43,11 @@ extension Recovery {
     mutating func openUnclean() throws {
         let point = start.recoveryPoint ?? log.segments[0].baseOffset
         // Later epochs are found in the batches again.
-        _ = log.epochs.truncate(to: point)
+        var trusted = log.sequencer.epochs
+        _ = trusted.truncate(to: point)
+        log.sequencer.setEpochs(trusted)
         // Unless retention has deleted them. An empty log must not claim an older epoch for its last offset.
-        if point < log.segments[0].baseOffset, log.epochs.truncate(to: 0) { log.dirt.epochs.changed(from: point) }
+        if point < log.segments[0].baseOffset { log.sequencer.setEpochs(LeaderEpochs(), changedFrom: point) }
         var end = log.segments[0].baseOffset
         var index = 0
         while index < log.segments.count {
@@ -72,24 +74,15 @@ extension Recovery {
             index += 1
         }
         try checkEnd(end, of: log.active)
-        log.endOffset = end
-        log.syncedOffset = min(point, end)
-        log.recoveryPoint = min(point, end)
+        log.store.syncs.recovered(upTo: min(point, end), wasClean: false)
         if let point = start.recoveryPoint, end < point {
             report.warnings.append("the log ends at offset \(end), but was fsynced up to \(point)")
         }
         finishActive()
-        if !areEpochsKnown, point > log.segments[0].baseOffset {
-            log.epochs = LeaderEpochs()
-            try log.rebuildEpochs()
-        }
-        if log.epochs.truncate(to: end) { log.dirt.epochs.changed(from: end) }
+        if !areEpochsKnown, point > log.segments[0].baseOffset { try rebuildEpochs() }
+        log.sequencer.setEnd(end)
         try rebuildProducers(abortedFrom: log.recoveryPoint)
-        // Whatever is there now may be in the page cache only.
-        log.dirt.isActiveDirty = true
-        log.dirt.isDirectoryDirty = true
-        log.dirt.isRootDirty = true
-        if log.endOffset > log.syncedOffset { log.unsyncedSince = now }
+        if log.endOffset > log.syncedOffset { log.store.syncs.appended(at: now) }
     }
 
     private func allowsGap(before index: Int) -> Bool {
@@ -111,7 +104,7 @@ extension Recovery {
             switch found {
             case .sound(let offset): end = offset
             case .indexDamaged:
-                end = try log.rebuildIndexes(of: segment)
+                end = try log.indexes.rebuild(segment)
                 report.rebuiltIndexes += 1
             case .logDamaged(let position, let detail):
                 throw LogError.corrupted(path: segment.path, offset: end, position: position, detail: detail)
@@ -132,7 +125,7 @@ extension Recovery {
 
     private mutating func checkTimes(_ segment: Segment) throws {
         guard !segment.areTimesKnown else { return }
-        let next = log.segments[log.segmentIndex(for: segment.baseOffset) + 1].baseOffset
+        let next = log.segments[log.segments.index(for: segment.baseOffset) + 1].baseOffset
         guard try !segment.loadTimes(disk, end: next) || !timesRise(segment) else { return }
         try rebuild(segment)
     }
@@ -177,10 +170,10 @@ extension Recovery {
         if point > segment.baseOffset {
             (position, end) = try trustedPart(of: segment, below: point)
         } else {
-            try log.dropIndexes(of: segment)
+            try log.indexes.clear(segment)
             segment.areTimesKnown = true
         }
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size, chunk: 256 << 10)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: Int(min(256 << 10, segment.size)))
         scan: while true {
             var found = try scanner.checkedHeader(at: position)
             if case .batch(let header) = found {
@@ -198,10 +191,7 @@ extension Recovery {
             case .end: break scan
             case .batch(let header):
                 segment.note(header, at: position, interval: log.config.indexIntervalBytes)
-                if header.partitionLeaderEpoch != log.epochs.latest?.value ?? -1 {
-                    log.noteEpoch(
-                        LeaderEpoch(header.partitionLeaderEpoch), startOffset: Offset(header.baseOffset))
-                }
+                log.sequencer.noteEpoch(of: header)
                 end = Offset(header.nextOffset)
                 position += Int64(header.sizeInBytes)
                 report.batchesScanned += 1
@@ -212,8 +202,8 @@ extension Recovery {
             }
         }
         if index < log.segments.count - 1 {
-            try log.sealIndexes(of: segment)
-            log.dirt.add(segment.log)
+            try log.indexes.seal(segment)
+            log.store.syncs.add(segment.log)
         }
         return end
     }
@@ -237,7 +227,7 @@ extension Recovery {
             if isSound, let place = try walkTrusted(segment, from: kept?.1, to: point) { return place }
         }
         // Made anew from the segment's beginning.
-        try log.dropIndexes(of: segment)
+        try log.indexes.clear(segment)
         segment.areTimesKnown = true
         report.rebuiltIndexes += 1
         if let place = try walkTrusted(segment, from: nil, to: point, strict: false) { return place }
@@ -252,7 +242,7 @@ extension Recovery {
         guard entry == nil || position < segment.size else { return nil }
         var end = segment.baseOffset
         var expectedLast = entry.map { segment.baseOffset.value + Int64($0.relativeOffset) }
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         while end < point {
             switch try scanner.header(at: position) {
             case .end: return (position, end)

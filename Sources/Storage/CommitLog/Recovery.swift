@@ -17,7 +17,7 @@ struct Recovery {
     let check: SegmentCheck?
 
     var disk: any Disk { log.disk }
-    private var segments: [Segment] { log.segments }
+    private var segments: [Segment] { log.store.segments }
 
     init(log: Log, start: RecoveryStart, inventory: Inventory, now: Timestamp) throws(DiskError) {
         check = log.checkpoints == nil || Canary.ignoresMissingSegments.isChosen ? nil : try SegmentCheck(log, start, inventory)
@@ -36,15 +36,15 @@ struct Recovery {
         let lacksAborted = check?.lacksAbortedTransactions ?? false
         for segment in segments.dropLast() where try hasIndexes(segment) && check?.hasShortenedIndex(segment) == true { try rebuild(segment) }
         try loadEpochs()
-        log.snapshots = inventory.snapshots
+        log.snapshots = SnapshotFiles(offsets: inventory.snapshots)
         if try !openClean() { try openUnclean() }
         try loadTransactions(lacksAborted: lacksAborted)
         for target in mustSync { try disk.sync(target) }
-        log.sizeBytes = segments.reduce(0) { $0 + $1.size }
+        log.store.finishRecovery()
         try settleStart()
         try log.loadRemovals(isStored: inventory.hasRemovals, probes: start.mayPredateRemovalHistory, now: now)
-        log.reader.show(log.removals)
-        if inventory.hasRemovals, !log.areRemovalsStored { report.warnings.append("\(log.removalsPath) is corrupt; rebuilt it from the batches") }
+        log.reader.show(log.compaction.removals)
+        if inventory.hasRemovals, !log.compaction.areRemovalsStored { report.warnings.append("\(log.removalsPath) is corrupt; rebuilt it from the batches") }
     }
 
     /// Throws, unless there is no other replica to repair the loss from.
@@ -60,7 +60,7 @@ struct Recovery {
     /// The manifest must allow a compacted segment before recovery puts it in place.
     private func recordCompactions() throws(DiskError) {
         guard !inventory.compacted.isEmpty, let check, let manifest = check.manifest else { return }
-        if let file = try log.manifest.write(manifest, firstOffset: check.startOffset) {
+        if let file = try log.store.manifest.write(manifest, firstOffset: check.startOffset) {
             defer { disk.close(file) }
             try disk.sync(.file(file))
         }
@@ -72,7 +72,7 @@ struct Recovery {
         var isInvalid = false
         for (index, segment) in segments.enumerated() where segment.abortedCount > 0 {
             var previous = segment.baseOffset.value - 1
-            let end = log.endOffset(ofSegment: index).value
+            let end = log.segments.endOffset(at: index).value
             try segment.aborted.forEach(disk) { entry in
                 if entry.lastOffset <= max(previous, entry.firstOffset) || entry.lastOffset >= end { isInvalid = true }
                 previous = entry.lastOffset
@@ -82,16 +82,16 @@ struct Recovery {
     }
 
     private mutating func loadTransactions(lacksAborted: Bool) throws {
+        let replay = ProducerReplay(log, now: now)
         let lacksAborted = try lacksAborted || hasInvalidAbortedEntry()
         if lacksAborted || !inventory.swapped.isEmpty || !inventory.compacted.isEmpty || segments.contains(where: { $0.indexes.usedAborted?.isDamaged == true }) {
-            try log.rebuildAborted(now: now)
+            try replay.rebuildAbortedIndexes()
             // These entries are below the recovery point, so no later recovery would find them again.
             _ = try log.active.flushAborted(disk)
             mustSync += segments.compactMap(\.aborted.file).map(SyncTarget.file) + [.directory(log.directory)]
             if lacksAborted { report.rebuiltIndexes += 1 }
         }
-        log.transactions = UnstableTransactions(open: log.producerStates.openTransactions)
-        try log.findLastAborted()
+        log.sequencer.restore(log.sequencer.producers, lastAborted: try replay.lastAborted())
     }
 
     private mutating func openSegments() throws {
@@ -111,11 +111,14 @@ struct Recovery {
         for range in inventory.compacted { try finishCompaction(of: range, &bases) }
         bases.sort()
         try removeDeleted(&bases)
-        for base in bases { log.segments.append(try Segment.open(disk, log.directory, base, hasAborted: inventory.abortedIndexes.contains(base), now: now)) }
+        for base in bases { try log.store.openSegment(at: base, hasAborted: inventory.abortedIndexes.contains(base), now: now) }
+        if let last = segments.last, last.size == 0, inventory.swapped.isEmpty,
+            ![inventory.indexes, inventory.timeIndexes, inventory.abortedIndexes].contains(where: { $0.contains(last.baseOffset) })
+        {
+            last.startWithoutIndexes()
+        }
         if bases.isEmpty {
-            log.segments = [try Segment.create(disk, log.directory, log.startOffset, now: now)]
-            log.dirt.add(log.active.log)
-            log.dirt.isDirectoryDirty = true
+            try log.store.createSegment(at: log.startOffset, now: now)
             if let point = start.recoveryPoint, point > log.startOffset {
                 report.warnings.append(
                     "there are no segments, but the log was fsynced up to offset \(point)")
@@ -153,8 +156,7 @@ struct Recovery {
         guard let bytes = try disk.readWhole(path), let epochs = LeaderEpochs.decode(bytes) else {
             return report.warnings.append("\(path) is corrupt; rebuilding it from the batches")
         }
-        log.epochs = epochs
-        log.dirt.epochs.allDurable()
+        log.sequencer.setEpochs(epochs)
         areEpochsKnown = true
     }
 
@@ -166,32 +168,31 @@ struct Recovery {
         if active.size == 0 {
             guard end == active.baseOffset else { return false }
             active.areTimesKnown = true
-            try log.dropIndexes(of: active)
+            try log.indexes.clear(active)
         } else {
             guard hasIndexes(active) else { return false }
             guard case .sound(end) = try tail(of: active) else { return false }
         }
         for segment in segments.dropLast() where !hasIndexes(segment) { try rebuild(segment) }
-        log.endOffset = end
-        (log.syncedOffset, log.recoveryPoint) = (end, end)
-        let hasSnapshot = try log.snapshots.last == end && loadSnapshot(at: end)
+        if !areEpochsKnown { try rebuildEpochs() }
+        log.sequencer.setEnd(end)
+        log.store.syncs.recovered(upTo: end, wasClean: true)
+        let hasSnapshot = try log.snapshots.offsets.last == end && loadSnapshot(at: end)
         if !hasSnapshot { try rebuildProducers(abortedFrom: end) }
-        if !areEpochsKnown { try log.rebuildEpochs() }
-        if log.epochs.truncate(to: end) { log.dirt.epochs.changed(from: end) }
-        log.isInPlace = true
         report.wasClean = true
         return true
     }
 
     private func loadSnapshot(at offset: Offset) throws -> Bool {
-        let path = LogPaths.file(log.directory, offset, ".snapshot")
-        guard let bytes = try disk.readWhole(path), let states = ProducerSnapshot.decode(bytes, now: now)
-        else {
-            return false
-        }
-        log.producerStates = states
-        try log.verifyOpenTransactions(below: offset)
+        guard var states = try log.snapshots.read(at: offset, in: log.store, now: now) else { return false }
+        try ProducerReplay(log, now: now).verifyOpenTransactions(of: &states, below: offset)
+        log.sequencer.restore(states)
         return true
+    }
+
+    func rebuildEpochs() throws(DiskError) {
+        log.sequencer.setEpochs(LeaderEpochs())
+        for segment in segments where segment.size > 0 { try segment.forEachHeader(disk) { header, _ in log.sequencer.noteEpoch(of: header) } }
     }
 
     func hasIndexes(_ segment: Segment) -> Bool {
@@ -201,15 +202,16 @@ struct Recovery {
     }
 
     mutating func rebuild(_ segment: Segment) throws {
-        try log.rebuildIndexes(of: segment)
+        try log.indexes.rebuild(segment)
         report.rebuiltIndexes += 1
     }
 
     /// - Parameter abortedFrom: what the indexes of aborted transactions say of markers from there on may not have reached the disk.
     mutating func rebuildProducers(abortedFrom: Offset) throws {
-        let before = log.snapshots.count
-        let (ignored, bytes) = try log.rebuildProducers(abortedFrom: abortedFrom, now: now)
-        if log.snapshots.count < before { mustSync.append(.directory(log.directory)) }
+        let before = log.snapshots.offsets.count
+        let rebuilt = try log.rebuildProducers(abortedFrom: abortedFrom, now: now)
+        let (ignored, bytes) = (rebuilt.corruptSnapshots, rebuilt.scannedBytes)
+        if log.snapshots.offsets.count < before { mustSync.append(.directory(log.directory)) }
         report.ignoredSnapshots += ignored
         report.bytesScanned += bytes
         if ignored > 0 { report.warnings.append("removed \(ignored) corrupt producer snapshot(s)") }
@@ -218,12 +220,12 @@ struct Recovery {
     /// The log begins where the checkpoint says, or where the files begin.
     private mutating func settleStart() throws {
         let first = segments[0].baseOffset
-        if log.startOffset < first { log.startOffset = first }
+        if log.startOffset < first { log.sequencer.setStart(first) }
         if log.startOffset > log.endOffset {
             report.warnings.append(
                 "the log ends at offset \(log.endOffset), before its start offset \(log.startOffset); reset it to an empty log at the start offset")
             try log.truncateFully(startAt: log.startOffset, now: now)
         }
-        log.startMoved()
+        log.sequencer.dropEpochsBeforeStart()
     }
 }

@@ -8,7 +8,7 @@ extension Segment {
         _ disk: any Disk, behind position: Int64, expected: Offset
     ) throws(DiskError) -> [(position: Int64, next: Int64, end: Offset)] {
         var found: [(position: Int64, next: Int64, end: Offset)] = []
-        var scanner = BatchScanner(disk: disk, file: log, end: size, chunk: 256 << 10)
+        var scanner = BatchScanner(disk: disk, file: file, end: size, chunk: 256 << 10)
         var at = position + 1
         var expected = expected.value
         while at + Int64(BatchHeader.byteCount) <= size {
@@ -41,7 +41,7 @@ extension Segment {
         var at = last?.next ?? max(position, 0)
         let restStart = at
         var restEnd = at  // Zeros at the end were nothing.
-        var scanner = BatchScanner(disk: disk, file: log, end: size, chunk: 64 << 10)
+        var scanner = BatchScanner(disk: disk, file: file, end: size, chunk: 64 << 10)
         while at < size {
             let count = Int(min(size - at, 64 << 10))
             guard let bytes = try scanner.bytes(at: at, count: count) else { break }

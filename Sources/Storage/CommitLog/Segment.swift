@@ -7,7 +7,9 @@ final class Segment {
     let baseOffset: Offset
     var directory: String { indexes.directory }
     let log: FileID
+    /// Including the tail.
     var size: Int64
+    private(set) var tail: SegmentTail?
     private(set) var indexes: SegmentIndexes
     var index: OffsetIndex { indexes.offsets }
     var times: TimeIndex { indexes.times }
@@ -76,10 +78,37 @@ final class Segment {
     /// All that are open by now.
     var files: [FileID] { [log] + indexes.files }
 
-    /// Frees the indexes that recovery has looked for and not found. Readers must not know the segment yet.
-    func releaseMissingIndexes() {
-        guard size == 0, indexes.files.isEmpty else { return }
+    var file: SegmentFile { SegmentFile(log, tail: tail) }
+
+    func makeTail(_ disk: any Disk, _ budget: TailBudget) -> SegmentTail {
+        if let tail { return tail }
+        let new = SegmentTail(disk: disk, file: log, budget: budget)
+        tail = new
+        return new
+    }
+
+    /// Frees what the files have too.
+    func releaseMemory() {
+        if tail?.unwrittenFrom == nil { tail = nil }
+        indexes.releaseFlushedEntries()
+    }
+
+    /// For an empty segment without index files, which readers do not know yet.
+    func startWithoutIndexes() {
         indexes = SegmentIndexes(directory: directory, baseOffset: baseOffset, isNew: true)
+    }
+
+    /// Calls `body` with each header and its position, up to the first invalid one.
+    /// - Returns: the position after the last batch.
+    @discardableResult
+    func forEachHeader(_ disk: any Disk, from start: Int64 = 0, to limit: Int64? = nil, _ body: (BatchHeader, Int64) -> Void) throws(DiskError) -> Int64 {
+        var position = start
+        var scanner = BatchScanner(disk: disk, file: file, end: limit ?? size)
+        while case .batch(let header) = try scanner.header(at: position) {
+            body(header, position)
+            position += Int64(header.sizeInBytes)
+        }
+        return position
     }
 
     /// - Returns: whether the file is new.
@@ -147,7 +176,7 @@ final class Segment {
 
     func loadFirstTimestamp(_ disk: any Disk) throws(DiskError) {
         guard size > 0, firstTimestamp == nil else { return }
-        var scanner = BatchScanner(disk: disk, file: log, end: size, chunk: 256)
+        var scanner = BatchScanner(disk: disk, file: file, end: size, chunk: 256)
         if case .batch(let header) = try scanner.header(at: 0) { firstTimestamp = header.maxTimestamp }
     }
 
@@ -180,6 +209,7 @@ final class Segment {
 
     /// Goes back to the mark in memory; index files follow as far as the disk lets them.
     func restore(_ mark: Mark, _ disk: any Disk) throws(DiskError) {
+        tail?.discard(from: mark.size)
         size = mark.size
         bytesSinceEntry = mark.bytesSinceEntry
         maxTimestamp = mark.maxTimestamp
@@ -199,6 +229,7 @@ final class Segment {
 
     /// The segment stops growing (or the log closes): both indexes go to their files, reserved blocks go back.
     func seal(_ disk: any Disk) throws(DiskError) {
+        try tail?.flush()
         noteTime()
         try index.flush(disk)
         try times.flush(disk)
@@ -208,6 +239,7 @@ final class Segment {
     }
 
     func close(_ disk: any Disk) {
+        tail?.discard()
         disk.close(log)
         indexes.close(disk)
     }

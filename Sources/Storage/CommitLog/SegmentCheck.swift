@@ -25,7 +25,7 @@ struct SegmentCheck {
         self.start = start
         self.inventory = inventory
         startOffset = start.logStartOffset ?? 0
-        var manifest = log.manifest.current
+        var manifest = log.store.manifest.current
         if let entry = manifest?.replacement, inventory.segments.filter(entry.contains) == [entry.baseOffset],
             try log.disk.sizeOf(LogPaths.file(log.directory, entry.baseOffset, ".log")) == entry.size
         {
@@ -70,7 +70,7 @@ struct SegmentCheck {
 
     /// Releases without a manifest could delete segments first and record the start offset later.
     private var isStartRecorded: Bool {
-        if log.manifest.firstOffset != nil { return true }
+        if log.store.manifest.firstOffset != nil { return true }
         return start.clean && log.checkpoints?.hasStartOffsets == true && !log.config.cleanupCompact
             && inventory.deleted.isEmpty && inventory.segments.allSatisfy { $0 <= recoveryPoint }
     }
@@ -86,7 +86,7 @@ struct SegmentCheck {
                 detail = "the segment has \(segment.size) of \(entry.size) bytes"
             } else {
                 guard segment !== log.active,
-                    try endsBeforeItsIndex(segment, next: log.endOffset(ofSegment: index))
+                    try endsBeforeItsIndex(segment, next: log.segments.endOffset(at: index))
                 else { continue }
                 detail = "the segment ends before its last index entry"
             }
@@ -101,7 +101,7 @@ struct SegmentCheck {
         else { return false }
         // The index may be the corrupt one.
         var end = segment.baseOffset
-        try log.walk(segment, from: 0) { header, _ in end = Offset(header.nextOffset) }
+        try segment.forEachHeader(log.disk) { header, _ in end = Offset(header.nextOffset) }
         return end < next
     }
 

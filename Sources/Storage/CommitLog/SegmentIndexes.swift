@@ -48,6 +48,18 @@ final class SegmentIndexes: Sendable {
         [offsetIndex.load()?.file, timeIndex.load()?.file, usedAborted?.file].compactMap { $0 }
     }
 
+    /// A reader has found that the offset or time index disagrees with the batches.
+    var isCorrupt: Bool { offsetIndex.load()?.isDamaged == true || timeIndex.load()?.isDamaged == true }
+
+    /// False if the offset and time indexes have neither files nor entries.
+    var mayHaveEntries: Bool { !isNew || offsetIndex.load() != nil || timeIndex.load() != nil }
+
+    func releaseFlushedEntries() {
+        if let index = offsetIndex.load(), index.isFlushed { index.dropTail() }
+        if let index = timeIndex.load(), index.isFlushed { index.dropTail() }
+        if let index = usedAborted, index.isFlushed { index.dropTail() }
+    }
+
     var allocatedCount: Int {
         [offsetIndex.load() != nil, timeIndex.load() != nil, usedAborted != nil].count { $0 }
     }

@@ -33,7 +33,7 @@ struct SegmentSearch: ~Copyable {
         self.mayWait = mayWait
         // At once what lies between two entries of the index, as a rule, and a header more.
         scanner = BatchScanner(
-            disk: disk, file: segment.log, end: segment.size, chunk: 4096 + 512, mayWait: mayWait)
+            disk: disk, file: segment.file, end: segment.size, chunk: 4096 + 512, mayWait: mayWait)
     }
 
     /// The first batch that ends at or behind `offset`.

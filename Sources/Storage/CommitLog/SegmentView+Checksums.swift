@@ -12,7 +12,7 @@ extension SegmentView {
     {
         if count <= verified { return count }
         var scanner = BatchScanner(
-            disk: disk, file: log, end: place.position + Int64(count),
+            disk: disk, file: file, end: place.position + Int64(count),
             chunk: min(count - verified, Self.chunkBytes), mayWait: mayWait, residentBytesMax: .max)
         var (position, nextOffset) = (place.position + Int64(verified), place.baseOffset)
         // No checksum covers the base offset. A batch after a gap counts only if the next batch fits after it.
@@ -23,7 +23,7 @@ extension SegmentView {
             (position, nextOffset) = (position + Int64(header.sizeInBytes), header.nextOffset)
         }
         if let gapPosition {
-            var successor = BatchScanner(disk: disk, file: log, end: size, chunk: 0, mayWait: mayWait)
+            var successor = BatchScanner(disk: disk, file: file, end: size, chunk: 0, mayWait: mayWait)
             if case .batch(let next) = try successor.header(at: position), next.baseOffset < nextOffset {
                 position = gapPosition
             }

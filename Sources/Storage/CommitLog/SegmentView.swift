@@ -4,7 +4,7 @@ import Vocabulary
 /// A segment as readers see it: what may be read of it, and what says where things lie.
 struct SegmentView: Sendable {
     let baseOffset: Offset
-    let log: FileID
+    var file: SegmentFile
     let indexes: SegmentIndexes
     /// Where its offsets end, at the latest: at the next segment's, or the log's end.
     var endOffset: Offset
@@ -13,6 +13,7 @@ struct SegmentView: Sendable {
     /// -1 when no batch has a timestamp; nil: not known yet.
     var maxTimestamp: Int64?
 
+    var log: FileID { file.id }
     var directory: String { indexes.directory }
     var index: OffsetIndex { indexes.offsets }
     var times: TimeIndex { indexes.times }
@@ -22,7 +23,7 @@ struct SegmentView: Sendable {
 extension Segment {
     func view(endOffset: Offset) -> SegmentView {
         SegmentView(
-            baseOffset: baseOffset, log: log, indexes: indexes,
+            baseOffset: baseOffset, file: file, indexes: indexes,
             endOffset: endOffset, size: size, maxTimestamp: areTimesKnown ? maxTimestamp : nil)
     }
 }

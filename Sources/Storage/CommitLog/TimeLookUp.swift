@@ -148,7 +148,7 @@ package struct TimeLookUp: Sendable {
         var measurement = measurement
         let segment = measurement.segment
         let isDone = try reading(segment) { () throws(DiskError) in
-            var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+            var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
             while case .batch(let header) = try scanner.header(at: measurement.position) {
                 measurement.max = max(measurement.max, header.maxTimestamp)
                 measurement.position += Int64(header.sizeInBytes)
@@ -184,7 +184,7 @@ package struct TimeLookUp: Sendable {
     private mutating func measurePrefix(_ segment: SegmentView, from start: Int64) throws(LogError) -> Step {
         var (position, largest) = (start, newest.timestamp)
         let isDone = try reading(segment) { () throws(DiskError) in
-            var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+            var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
             while case .batch(let header) = try scanner.header(at: position), header.baseOffset < logEnd.value {
                 largest = max(largest, header.maxTimestamp)
                 position += Int64(header.sizeInBytes)
@@ -209,7 +209,7 @@ package struct TimeLookUp: Sendable {
         let start = reader.startOffset
         var (position, largest) = (first, remainingMax[segment.baseOffset] ?? -1)
         let isDone = try reading(segment) { () throws(DiskError) in
-            var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+            var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
             while case .batch(let header) = try scanner.header(at: position), header.baseOffset < logEnd.value {
                 if header.baseOffset >= start.value {
                     if header.recordCount > 0 { largest = max(largest, header.maxTimestamp) }
@@ -292,7 +292,7 @@ package struct TimeLookUp: Sendable {
         -> Met
     {
         let start = position
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         while true {
             switch try scanner.header(at: position) {
             case .end: return .segmentEnd

@@ -1,3 +1,4 @@
+import Records
 import Vocabulary
 
 /// What a batch did to its producer's transaction in the partition.
@@ -33,6 +34,15 @@ struct UnstableTransactions: Sendable {
             let index = entries.partitionPoint(where: { $0.first >= first })
             if index < entries.count, entries[index].first == first { entries[index].marker = marker }
         }
+    }
+
+    /// - Returns: the index entry, if `marker` aborts the transaction.
+    mutating func note(_ change: TransactionChange, by producerID: Int64, _ marker: TransactionMarker?) -> AbortedEntry? {
+        note(change)
+        guard case .ended(let start, let end) = change else { return nil }
+        let stable = first(highWatermark: .max) ?? end + 1
+        guard marker?.isCommit == false else { return nil }
+        return AbortedEntry(producerID: producerID, firstOffset: start, lastOffset: end, lastStableOffset: stable)
     }
 
     /// Where the first one began that has not ended below `highWatermark`.

@@ -228,7 +228,7 @@ final class BrokerHarness {
             case .region(let region):
                 var bytes = [UInt8](repeating: 0, count: region.byteCount)
                 let count = bytes.withUnsafeMutableBytes {
-                    try! region.disk.read(region.file, at: region.position, into: $0)
+                    try! region.read(into: $0)
                 }
                 #expect(count == region.byteCount)
                 peer.received += bytes
@@ -302,7 +302,7 @@ extension BrokerHarness {
     }
 
     /// The same, whenever the answer may come.
-    func sendProduce(_ count: Int, to topic: String, partition: Int32 = 0) {
+    func sendProduce(_ count: Int, to topic: String, partition: Int32 = 0, acks: Int16 = -1) {
         var builder = BatchBuilder()
         for index in 0..<count {
             builder.append(
@@ -315,7 +315,7 @@ extension BrokerHarness {
         topicData.name = topic
         topicData.partitionData = [data]
         var request = ProduceRequest()
-        request.acks = -1
+        request.acks = acks
         request.timeoutMs = 5000
         request.topicData = [topicData]
         send(request, version: 9)

@@ -37,10 +37,10 @@ struct UnreadableSegmentTests {
         _ = try harness.produce(3, to: "t")
         let reader = try #require(harness.broker.topology.current().topic(named: "t")?.partition(0)?.reader)
         let slice = try #require(try reader.read(from: 0, maxBytes: 1, bound: 3, minOneBatch: true))
-        try harness.disks[0].truncate(slice.file, to: 70)
+        try harness.disks[0].truncate(slice.file.id, to: 70)
         harness.advance(milliseconds: 1000)
         #expect(harness.control.services.scrubber.lostCount == 0)
-        harness.control.deliver(.segmentUnreadable(harness.disks[0], slice.file), now: harness.now)
+        harness.control.deliver(.segmentUnreadable(harness.disks[0], slice.file.id), now: harness.now)
         harness.advance(milliseconds: 1000)
         #expect(harness.control.services.scrubber.lostCount == 1)
     }

@@ -46,10 +46,7 @@ final class FetchResponder {
                 }
                 writePartitionHead(part, error, wait)
                 if let slice = part.read.slice, let partition = set[part.slot].partition {
-                    let region = FileRegion(
-                        disk: partition.disk.disk, file: slice.file, position: slice.position,
-                        byteCount: slice.byteCount)
-                    records.append((writer.count, .file(region)))
+                    records.append((writer.count, .file(FileRegion(slice, on: partition.disk.disk))))
                     recordBytes += slice.byteCount
                     count(slice.byteCount, from: partition, for: wait)
                 } else if !part.records.isEmpty {

@@ -149,7 +149,9 @@ final class ProduceAppender {
             let transaction: AppendItem.Transaction =
                 run.adds ? .added(since: run.since) : .verified(since: run.since)
             var items = run.batches.map {
-                AppendItem(bytes: $0.bytes, header: $0.header, transaction: transaction)
+                var item = AppendItem(bytes: $0.bytes, header: $0.header, transaction: transaction)
+                item.skipsCommit = $0.pending.acks != -1
+                return item
             }
             let appended = writer.append(
                 &items, to: run.partition, awaitsCommit: run.batches.contains { $0.pending.acks == -1 })

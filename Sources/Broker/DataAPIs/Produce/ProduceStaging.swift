@@ -54,7 +54,9 @@ struct ProduceStaging {
         awaits: Bool, transaction: AppendItem.Transaction
     ) {
         let index = groupIndex(of: partition)
-        groups[index].items.append(AppendItem(bytes: batch, header: header, transaction: transaction))
+        var item = AppendItem(bytes: batch, header: header, transaction: transaction)
+        item.skipsCommit = !awaits
+        groups[index].items.append(item)
         groups[index].places.append((pendings.count - 1, result))
         if awaits { groups[index].awaits = true }
     }
@@ -65,6 +67,7 @@ struct ProduceStaging {
         var at = 0
         while let header = try? BatchHeader(run.bytes, at: at) {
             var item = AppendItem(bytes: UnsafeMutableRawBufferPointer(rebasing: run[at..<at + header.sizeInBytes]), header: header)
+            item.skipsCommit = !awaits
             at += header.sizeInBytes
             item.isContinued = at < run.count
             groups[index].items.append(item)

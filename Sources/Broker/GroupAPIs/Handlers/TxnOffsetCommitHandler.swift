@@ -65,9 +65,7 @@ package final class TxnOffsetCommitHandler: APIHandler {
             guard groups[producersOf: shard].isVerified(producer) else {
                 return verify(producer, request, reply, shard)
             }
-            let isFenced = try? shard.partition.withLog { log, _ in
-                log.isFenced(producer.id, epoch: producer.epoch)
-            }
+            let isFenced = try? shard.partition.storage.isFenced(producer.id, epoch: producer.epoch)
             if isFenced == true { return reply.fail(.invalidProducerEpoch) }
             let response = shard.machine.commit(request, version: reply.version)
             groups.runtime.flush(shard)

@@ -68,7 +68,7 @@ final class LogCleaning: Work, @unchecked Sendable {
             compaction = LogCompaction(plan, reader, bytesMax: settings.bytesMax, now: now.timestamp)
         }
         do throws(LogError) {
-            if try compaction!.step({ body throws(LogError) in try Self.replace(in: partition, body) }) { return !mustPause() }
+            if try partition.storage.step(&compaction!) { return !mustPause() }
             outcome = (partition, compaction!.bytesBefore, compaction!.bytesAfter)
         } catch {
             failure = (partition, error)
@@ -91,11 +91,7 @@ final class LogCleaning: Work, @unchecked Sendable {
         let settled = checkpoints.marks(of: partition.id, partition.topicID).recoveryPoint ?? 0
         let limit = partition.removalLimit(fenced: settings.fencedBrokers, absenceMaxMs: settings.absenceMaxMs, now: now.instant)
         do {
-            let (need, marks, isBlocked) = try partition.withLog { log, highWatermark throws(LogError) in
-                let need = try log.compactionNeed(now: time, highWatermark: highWatermark, settled: settled, limit: limit)
-                do throws(DiskError) { if settings.storesRemovals { try log.storeRemovals() } } catch { throw .disk(error) }
-                return (need, LogMarks(log, highWatermark: highWatermark), log.isRemovalBlocked(by: limit, now: time))
-            }
+            let (need, marks, isBlocked) = try partition.storage.planCompaction(settled: settled, limit: limit, storesRemovals: settings.storesRemovals, now: time)
             if isBlocked { blocked.append(partition) }
             guard settings.isEnabled || partition.reader?.needsRepair == true else { return nil }
             switch need {
@@ -110,14 +106,5 @@ final class LogCleaning: Work, @unchecked Sendable {
             if let error = error as? DiskError ?? (error as? Partition.Failure)?.diskError { failure = failure ?? (partition, .disk(error)) }
         }
         return nil
-    }
-
-    private static func replace(in partition: Partition, _ body: (Log) throws(LogError) -> Bool) throws(LogError) -> Bool {
-        do throws(Partition.Failure) {
-            return try partition.withLog { log, _ throws(LogError) in try body(log) }
-        } catch {
-            if let error = error.diskError { throw .disk(error) }
-            throw .stale
-        }
     }
 }

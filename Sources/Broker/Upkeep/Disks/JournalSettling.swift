@@ -93,21 +93,19 @@ final class JournalSettling: Work, @unchecked Sendable {
         do throws(DiskError) {
             if let sync = try partition.requestSync(loop: .control, checkpoint: true) { syncs.append(sync) }
         } catch {
-            failure = failure ?? error
+            // The tail could not be written. `TailWriter` retries that, and then requests the fsync.
+            if !error.isResourceShortage { failure = failure ?? error }
         }
     }
 
     private func look(at partition: Partition) {
-        let found = try? partition.withLog { log, highWatermark throws(LogError) in
-            LogMarks(log, highWatermark: highWatermark)
-        }
-        if let found { marks.append((partition.id, partition.topicID, found)) }
+        if let found = partition.storage.marks { marks.append((partition.id, partition.topicID, found)) }
     }
 
     private func writeDown() {
         do throws(DiskError) { try checkpoints?.note(marks, seenAfter: cuts) } catch {
             // For want of room recovery reads a little more.
-            if error.reason != .noSpace { failure = failure ?? error }
+            if !error.isResourceShortage { failure = failure ?? error }
         }
     }
 }

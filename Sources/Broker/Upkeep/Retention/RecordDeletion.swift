@@ -42,18 +42,11 @@ final class RecordDeletion: Work, @unchecked Sendable {
     }
 
     private func delete(_ target: Target) -> Outcome {
-        let time = now
         if let checkpoints = target.checkpoints, cuts[ObjectIdentifier(checkpoints)] == nil {
             cuts[ObjectIdentifier(checkpoints)] = checkpoints.cuts
         }
         do throws(Partition.Failure) {
-            let start = try target.partition.withLog { log, highWatermark throws(LogError) in
-                let start = target.offset == -1 ? highWatermark : Offset(target.offset)
-                guard start >= 0, start <= highWatermark else {
-                    throw .offsetOutOfRange(requested: start, start: log.startOffset, end: highWatermark)
-                }
-                return try log.deleteRecords(before: start, now: time)
-            }
+            let start = try target.partition.storage.deleteRecords(before: target.offset == -1 ? nil : Offset(target.offset), now: now)
             return Outcome(result: .success(start), wake: target.partition.startMoved(to: start))
         } catch {
             // A full disk is retriable here: in this API, POLICY_VIOLATION means that the topic is compacted.

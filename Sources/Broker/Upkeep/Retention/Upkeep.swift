@@ -219,7 +219,7 @@ final class Upkeep {
         }
     }
 
-    private func take(_ sight: LogSight?, of id: TopicIDPartition, _ now: Moment) {
+    private func take(_ sight: LogStatus?, of id: TopicIDPartition, _ now: Moment) {
         guard var entry = entries[id] else { return }
         tally(entry, -1)
         defer {
@@ -231,7 +231,7 @@ final class Upkeep {
         entry.segments = sight?.segments ?? 0
         guard let sight else { return }
         if sight.isUnsynced, flushing.contains(entry.partition.topicID) { waiting[entry.directory].flushes.add(id) }
-        if sight.isBehind, entry.checkpointDue == nil {
+        if sight.needsCheckpoint, entry.checkpointDue == nil {
             let due = now.instant.adding(milliseconds: checkpointMs)
             entry.checkpointDue = due
             checkpoints.add(id, at: due)

@@ -41,7 +41,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private var cuts: UInt64 = 0
 
     /// Nil: it is offline.
-    private(set) var sights: [(partition: Partition, sight: LogSight?)] = []
+    private(set) var sights: [(partition: Partition, sight: LogStatus?)] = []
     private(set) var deletions: [(partition: Partition, segments: [DeletedSegment], start: Offset, wake: UInt64)] = []
     /// Logs with expired segments that may hold unfinished tasks.
     private(set) var expiries: [(partition: Partition, expiry: LogExpiry)] = []
@@ -91,40 +91,28 @@ final class UpkeepRound: Work, @unchecked Sendable {
         let (partition, duties) = chore
         if duties.contains(.retention) { applyRetention(to: partition) }
         if duties.contains(.checkpoint) {
+            // It is idle if nothing was appended since the last checkpoint.
+            try? partition.storage.closeIfIdle()
             requestSync(of: partition, checkpoint: true)
             partition.noteChange()  // Looked at once more: it may be behind still.
         }
         if duties.contains(.flush) {
             partition.changesSeen()
-            let time = now
-            let isDue = !partition.isDurable && work(on: partition) { log, _ throws(LogError) in log.isFlushDue(now: time) } ?? false
-            if isDue { requestSync(of: partition, checkpoint: false) }
+            if (try? partition.storage.isFlushDue(now: now)) == true { requestSync(of: partition, checkpoint: false) }
             look(at: partition)
         }
     }
 
     private func applyRetention(to partition: Partition) {
-        let (time, expiryTime) = (now, expiryTime)
-        let isDurable = partition.isDurable
         // A follower deletes only what its leader has deleted, whatever its own clock and settings say. But a broker
         // whose disk is too full for the metadata log must free space before it can follow a leader again.
         let decides = partition.isLed || partition.isSuspended && partition.disk.standing == .full
-        let expiryEnd = decides ? expiryEnd(of: partition) : Offset(.max)
-        let start = work(on: partition) { log, highWatermark throws(LogError) in
-            try log.startAfterRetention(now: expiryTime, highWatermark: decides ? highWatermark : log.startOffset, expiryEnd: expiryEnd)
-        }
-        if let start = start ?? nil {
+        let scope = PartitionStorage.RetentionScope(at: expiryTime, expiryEnd: decides ? expiryEnd(of: partition) : Offset(.max), appliesPolicy: decides)
+        if let start = attempt(try partition.storage.startAfterRetention(scope)) ?? nil {
             // Without room for it retention goes on: it makes some.
             try? checkpoints?.willDelete(partition.id, partition.topicID, below: start)
         }
-        let outcome = work(on: partition) { log, highWatermark throws(LogError) in
-            _ = try log.rollIfDue(now: time)
-            let deleted = try log.applyRetention(now: expiryTime, highWatermark: decides ? highWatermark : log.startOffset, expiryEnd: expiryEnd)
-            log.expireProducers(now: expiryTime)
-            _ = try log.removeDeletedFiles(now: time)
-            return (deleted, log.startOffset, LogSight(log, highWatermark: highWatermark, isDurable: isDurable, now: time))
-        }
-        guard let (deleted, start, sight) = outcome else { return }
+        guard let (deleted, start, sight) = attempt(try partition.storage.applyRetention(scope, now: now)) else { return }
         sights.append((partition, sight))
         if !deleted.isEmpty { deletions.append((partition, deleted, start, partition.startMoved(to: start))) }
     }
@@ -133,10 +121,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private func expiryEnd(of partition: Partition) -> Offset {
         guard hasShareGroups else { return Offset(.max) }
         if let permitted = order.permits[partition.key] { return permitted }
-        let time = expiryTime
-        let found = work(on: partition) { log, highWatermark throws(LogError) in
-            (start: log.startOffset, expiry: try log.expiry(now: time, highWatermark: highWatermark))
-        }
+        let found = attempt(try partition.storage.expiry(at: expiryTime))
         guard let expiry = found?.expiry, let start = found?.start else { return found?.start ?? 0 }
         expiries.append((partition, expiry))
         // A full disk may have no room for dead letters until retention has run.
@@ -151,14 +136,12 @@ final class UpkeepRound: Work, @unchecked Sendable {
         }
     }
 
-    /// Runs `body` on the partition's log; nil when it is offline, or its disk fails.
-    private func work<Result: Sendable>(
-        on partition: Partition, _ body: (Log, _ highWatermark: Offset) throws(LogError) -> Result
-    ) -> Result? {
-        do throws(Partition.Failure) {
-            return try partition.withLog(body)
+    /// Nil if the partition is offline, or its disk fails.
+    private func attempt<Result>(_ operation: @autoclosure () throws -> Result) -> Result? {
+        do {
+            return try operation()
         } catch {
-            if let error = error.diskError { failure = failure ?? error }
+            if let error = (error as? Partition.Failure)?.diskError { failure = failure ?? error }
             return nil
         }
     }
@@ -172,13 +155,9 @@ final class UpkeepRound: Work, @unchecked Sendable {
     }
 
     private func look(at partition: Partition) {
-        let time = now
-        let isDurable = partition.isDurable
-        let found = work(on: partition) { log, highWatermark throws(LogError) in
-            (sight: LogSight(log, highWatermark: highWatermark, isDurable: isDurable, now: time), isOverLimit: log.takeProducerLimitReached())
-        }
-        if found?.isOverLimit == true { overProducerLimit.append(partition) }
-        let sight = found?.sight
+        let found = try? partition.storage.takeStatus(now: now)
+        if found?.hasTooManyProducers == true { overProducerLimit.append(partition) }
+        let sight = found?.status
         sights.append((partition, sight))
         let (proposal, isDueAgain, wake) = partition.lookForLaggards(at: instant, lagMaxMs: lagMaxMs, fenced: fenced)
         if let proposal { proposals.append(proposal) }

@@ -16,10 +16,10 @@ final class LogScrub: Work, @unchecked Sendable {
     private(set) var phase = Phase.reading
     /// The one that is read, and what is damaged there.
     private(set) var partition: Partition?
-    private(set) var damage: Log.Damage?
+    private(set) var damage: LogRepair.Damage?
     private var segmentEnd: Offset = 0
     /// Put back last: a disk that gives something else than was written is not written again and again.
-    private var lastMended: Log.Damage?
+    private var lastMended: LogRepair.Damage?
     /// Who was asked for the damaged batch.
     var asked: Set<BrokerID> = []
     private(set) var mended = 0
@@ -119,7 +119,7 @@ final class LogScrub: Work, @unchecked Sendable {
     private func take() -> Partition? {
         guard let (partition, from) = waiting.popLast() else { return nil }
         (self.partition, next) = (partition, from)
-        isCompacted = (try? partition.withLog { log, _ throws(LogError) in log.config.cleanupCompact }) ?? false
+        isCompacted = partition.storage.isCompacted
         return partition
     }
 
@@ -144,10 +144,7 @@ final class LogScrub: Work, @unchecked Sendable {
             return true
         }
         do throws(Partition.Failure) {
-            let isMended = try partition.withLog { log, _ throws(LogError) in
-                try log.mend(damage, with: bytes)
-            }
-            guard isMended else {
+            guard try partition.storage.repair(damage, with: bytes) else {
                 phase = .damaged
                 return false
             }

@@ -256,6 +256,18 @@ struct FileTable {
         return nil  // All are in use at this very moment: one too many for a moment.
     }
 
+    /// - Returns: the file's descriptor, to be closed, unless it is in use.
+    mutating func evict(_ file: FileID) -> Int32? {
+        guard let index = index(of: file) else { return nil }
+        let descriptor = pins.withEntry(at: index) { entry -> Int32? in
+            guard entry.pins == 0, entry.descriptor >= 0 else { return nil }
+            defer { entry.descriptor = -1 }
+            return entry.descriptor
+        }
+        if descriptor != nil { release(index) }
+        return descriptor
+    }
+
     private func foldersAtOrBelow(_ path: String) -> [Folder] {
         var found = folders[path].map { [$0] } ?? []
         if nestedFolders > 0 { found += folders.values.filter { $0.path.hasPrefix(path + "/") } }

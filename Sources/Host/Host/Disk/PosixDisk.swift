@@ -78,6 +78,10 @@ package final class PosixDisk: Disk {
         if let descriptor = files.withLock({ $0.forget(file) }) { Glibc.close(descriptor) }
     }
 
+    package func releaseDescriptor(of file: FileID) {
+        if let descriptor = files.withLock({ $0.evict(file) }) { Glibc.close(descriptor) }
+    }
+
     package func size(_ file: FileID) throws(DiskError) -> Int64 {
         try withDescriptor(file, "stat") { descriptor throws(DiskError) in
             var facts = stat()

@@ -12,7 +12,9 @@ import Vocabulary
 extension LoopThread {
     private static var sendfileFrom: Int { 16 << 10 }
     private static var sendfileChunk: Int { 1 << 20 }
-    private static var piecesMax: Int { 64 }
+    private static var piecesMax: Int { 512 }
+
+    private static func suitsSendfile(_ region: FileRegion) -> Bool { region.byteCount >= sendfileFrom && region.writtenCount >= sendfileFrom }
 
     /// What became of one attempt.
     private enum Progress: Equatable {
@@ -45,7 +47,7 @@ extension LoopThread {
             let progress: Progress
             if let tls = connection.tls {
                 progress = sendEncrypted(connection, tls)
-            } else if case .region(let region) = first, region.byteCount >= Self.sendfileFrom {
+            } else if case .region(let region) = first, Self.suitsSendfile(region) {
                 progress = sendFile(connection, region)
             } else {
                 progress = sendGathered(connection)
@@ -86,18 +88,17 @@ extension LoopThread {
                         iov_base: UnsafeMutableRawPointer(mutating: bytes.baseAddress!), iov_len: bytes.count)
                     total += bytes.count
                 case .region(let region):
-                    guard region.byteCount < Self.sendfileFrom, used + region.byteCount <= scratch.count
-                    else {
+                    guard count == 0 || !Self.suitsSendfile(region) && used + region.byteCount <= scratch.count else {
                         isFollowed = true
                         return false
                     }
-                    let room = UnsafeMutableRawBufferPointer(
-                        rebasing: scratch[used..<used + region.byteCount])
+                    let room = UnsafeMutableRawBufferPointer(rebasing: scratch[used...].prefix(region.byteCount))
                     switch readRegion(connection, region, into: room, mayWait: count == 0) {
                     case .sent:
                         vector[count] = iovec(iov_base: room.baseAddress, iov_len: room.count)
                         used += room.count
                         total += room.count
+                        isFollowed = room.count < region.byteCount
                     case let other:
                         if count == 0 || other == .gone { failure = other }
                         isFollowed = true
@@ -105,7 +106,7 @@ extension LoopThread {
                     }
                 }
                 count += 1
-                return true
+                return !isFollowed
             }
             if let failure { return failure }
             let sent = nt_send(connection.descriptor, vector.baseAddress, Int32(count), isFollowed ? 1 : 0)
@@ -121,15 +122,16 @@ extension LoopThread {
     ) -> Progress {
         do throws(DiskError) {
             if let disk = region.disk as? PosixDisk, !isWarm(connection, region, room.count) {
-                if try disk.readResident(region.file, at: region.position, into: room) == room.count {
+                if try region.read(into: room, mayWait: false) == room.count {
                     return .sent(room.count)
                 }
-                if mayWait, try disk.size(region.file) >= region.position + Int64(room.count) {
+                let inFile = min(room.count, region.writtenCount)
+                if mayWait, try disk.size(region.file) >= region.position + Int64(inFile) {
                     return warm(connection, disk, region, min(region.byteCount, Self.sendfileChunk))
                 }
                 if !mayWait { return .waits }
             }
-            if try region.disk.read(region.file, at: region.position, into: room) == room.count {
+            if try region.read(into: room) == room.count {
                 return .sent(room.count)
             }
             return unreadable(connection, region, nil)
@@ -188,7 +190,7 @@ extension LoopThread {
     // MARK: - Large regions
 
     private func sendFile(_ connection: SocketConnection, _ region: FileRegion) -> Progress {
-        let chunk = min(region.byteCount, Self.sendfileChunk)
+        let chunk = min(region.writtenCount, Self.sendfileChunk)
         guard let disk = region.disk as? PosixDisk else { return sendCopied(connection, region) }
         do throws(DiskError) {
             let isWarm = isWarm(connection, region, chunk)
@@ -213,7 +215,7 @@ extension LoopThread {
     private func sendCopied(_ connection: SocketConnection, _ region: FileRegion) -> Progress {
         let room = UnsafeMutableRawBufferPointer(rebasing: scratch[..<min(scratch.count, region.byteCount)])
         do throws(DiskError) {
-            guard try region.disk.read(region.file, at: region.position, into: room) == room.count else {
+            guard try region.read(into: room) == room.count else {
                 return unreadable(connection, region, nil)
             }
         } catch { return unreadable(connection, region, error) }

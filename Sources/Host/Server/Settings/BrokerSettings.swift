@@ -134,6 +134,8 @@ package struct BrokerSettings: Sendable {
         broker.diskMinFreeBytes = Int64(reader.int("log.dir.min.free.bytes"))
         broker.diskThrottleFreeBytes = Int64(reader.int("log.dir.throttle.free.bytes"))
         broker.journalBytesMax = Int64(reader.int("log.journal.max.bytes"))
+        broker.tailBytesMax = min(reader.int("log.tail.max.bytes"), Int(HostResources.current.memoryBytes / 16))
+        broker.tailWriteIntervalMs = Int64(reader.int("log.tail.write.interval.ms"))
         broker.quorum = reader.quorum(of: broker.nodeID, listensAt: controllerAdvertised)
         broker.zookeeper = reader.zookeeper()
         for property in properties.properties { broker.properties[property.name] = property.value }

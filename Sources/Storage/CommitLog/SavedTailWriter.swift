@@ -1,27 +1,35 @@
 import Ports
 package import Vocabulary
 
-extension Log {
+/// Saves the records that a truncation is about to remove. Valid until the log changes.
+package struct SavedTailWriter {
+    private let log: Log
+    private let segments: SegmentList
+
+    package init(_ log: Log) { (self.log, segments) = (log, log.segments) }
+
+    private var disk: any Disk { segments.disk }
+
     /// Durably copies the batches from `offset` on into a directory next to the log's. Waits for the disk.
     ///
     /// - Parameter mayBeAcknowledged: the copy is kept and reported until the operator resolves it.
     /// - Returns: the directory's name.
     /// - Throws: `.disk` with `.noSpace` if the copy would take more than half of the free space.
     @_optimize(none)
-    package func saveTail(from offset: Offset, mayBeAcknowledged: Bool, now: Timestamp) throws(LogError)
+    package func save(from offset: Offset, mayBeAcknowledged: Bool, now: Timestamp) throws(LogError)
         -> String
     {
-        var parts = segments[segmentIndex(for: offset)...].map {
+        var parts = segments[segments.index(for: offset)...].map {
             (segment: $0, position: Int64(0), baseOffset: $0.baseOffset)
         }
         if offset > parts[0].baseOffset {
-            let place = try place(of: offset, in: parts[0].segment)
+            let place = try segments.batch(at: offset, in: parts[0].segment)
             parts[0].position = place?.position ?? parts[0].segment.size
             parts[0].baseOffset = place.map { Offset($0.baseOffset) } ?? offset
         }
         var savedAt = now.milliseconds
-        while disk.exists(SavedTails.name(topicPartition, from: offset, savedAt: savedAt)) { savedAt += 1 }
-        let name = SavedTails.name(topicPartition, from: offset, savedAt: savedAt)
+        while disk.exists(SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)) { savedAt += 1 }
+        let name = SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)
         // Under this name, the next start removes what a crash leaves of the copy.
         let temporary = name + LogDirectory.deletedSuffix
         do throws(DiskError) {
@@ -35,7 +43,7 @@ extension Log {
                 let path = LogPaths.file(temporary, part.baseOffset, ".log")
                 try copy(part.segment, from: part.position, to: path)
             }
-            let origin = SavedTailOrigin(partition: topicPartition, topicID: topicID, byteCount: byteCount)
+            let origin = SavedTailOrigin(partition: log.topicPartition, topicID: log.topicID, byteCount: byteCount)
             try write(origin, into: temporary)
             if mayBeAcknowledged {
                 try MarkerFile(name: SavedTails.unresolvedMarker, in: temporary).set(on: disk)
@@ -47,7 +55,7 @@ extension Log {
             for path in [temporary, name] { try? disk.removeDirectory(path) }
             throw .disk(error)
         }
-        checkpoints?.savedTails.add(name, mayBeAcknowledged ? .unresolved : .expendable)
+        log.checkpoints?.savedTails.add(name, mayBeAcknowledged ? .unresolved : .expendable)
         return name
     }
 
@@ -63,7 +71,7 @@ extension Log {
         let chunk = 1 << 20
         for position in stride(from: start, to: segment.size, by: chunk) {
             let count = min(chunk, Int(segment.size - position))
-            let bytes = try disk.readBytes(segment.log, at: position, count: count)
+            let bytes = try segment.file.readBytes(at: position, count: count, disk)
             try disk.writeBytes(bytes, to: file, at: position - start)
         }
         try disk.sync(.file(file))

@@ -2,8 +2,9 @@ package import Ports
 import Records
 package import Vocabulary
 
-extension Log {
-    /// A place in a segment's file where damage was found, and the offset that is due there.
+/// Repairs corrupt batches, or truncates a log before them. Blocks on the disk.
+package struct LogRepair {
+    /// The position of a corrupt batch, and the offset that is expected there.
     package struct Damage: Sendable {
         package let path: String
         package let position: Int64
@@ -16,12 +17,17 @@ extension Log {
         }
     }
 
-    /// Puts a batch back in its place, as another replica has it: replicas have the same bytes.
-    ///
-    /// Waits for the disk.
-    /// - Returns: false when it is not the batch that belongs there, or there is no such place any more.
+    private let segments: SegmentList
+    private let reader: LogReader
+
+    package init(_ log: Log) { (segments, reader) = (log.segments, log.reader) }
+
+    private var disk: any Disk { segments.disk }
+
+    /// Overwrites the corrupt batch with another replica's copy.
+    /// - Returns: false if the batch does not belong there, or the segment is gone.
     @_optimize(none)
-    package func mend(_ damage: Damage, with bytes: [UInt8]) throws(LogError) -> Bool {
+    package func replace(_ damage: Damage, with bytes: [UInt8]) throws(LogError) -> Bool {
         guard let header = try? BatchHeader(bytes.span.bytes, at: 0), header.baseOffset == damage.offset.value,
             header.sizeInBytes <= bytes.count
         else { return false }
@@ -48,7 +54,7 @@ extension Log {
 
     /// Whether the segment ends at `position`, or continues there with a later batch.
     private func isFollowed(_ batch: BatchHeader, at position: Int64, in segment: Segment) throws(DiskError) -> Bool {
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         switch try scanner.header(at: position) {
         case .end: return true
         case .batch(let next): return next.baseOffset >= batch.nextOffset
@@ -58,8 +64,8 @@ extension Log {
 
     /// Whether the batch can be written without harming an intact one. After compaction its size can differ between replicas.
     private func fits(_ batch: BatchHeader, at place: Range<Int64>, in segment: Segment) throws(DiskError) -> Bool {
-        var scanner = BatchScanner(disk: disk, file: segment.log, end: segment.size)
-        let segmentEnd = endOffset(ofSegment: segmentIndex(for: segment.baseOffset)).value
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
+        let segmentEnd = segments.endOffset(of: segment).value
         guard batch.baseOffset < batch.nextOffset, batch.nextOffset < segmentEnd else { return false }
         let offsets = batch.baseOffset + 1..<segmentEnd
         for start in place.lowerBound + 1...place.upperBound {
@@ -70,10 +76,10 @@ extension Log {
         return true
     }
 
-    /// How far a damaged log can have reached at most, so that one knows what may be missing once it is cut.
+    /// An upper limit for the end offset that a corrupt log had, which tells what a truncation may lose.
     @_optimize(none)
     package static func endMax(
-        disk: any Disk, topicPartition: TopicPartition, behind damage: Damage, now: Timestamp
+        disk: any Disk, topicPartition: TopicPartition, after damage: Damage, now: Timestamp
     ) throws(DiskError) -> Offset {
         var end = damage.offset
         for base in try segmentBases(disk, topicPartition).reversed() {
@@ -87,12 +93,10 @@ extension Log {
         return end
     }
 
-    /// Cuts a log that `open` found damaged, so that it opens with what is sound before it.
-    ///
-    /// Only for a log whose records others have too, and will give back: what it may lack must be written down before. What was cut
-    /// stays cut after a loss of power.
+    /// Durably truncates a log that failed to open. Other replicas must have its records, and the caller must
+    /// record the possible loss first.
     @_optimize(none)
-    package static func cut(
+    package static func truncate(
         disk: any Disk, topicPartition: TopicPartition, at damage: Damage, now: Timestamp
     ) throws(DiskError) {
         let directory = topicPartition.description

@@ -1,0 +1,80 @@
+import Ports
+import Records
+import Vocabulary
+
+/// Counts how many of a log's first segments may be deleted. Valid until the log changes.
+struct RetentionPolicy {
+    private let segments: SegmentList
+    private let indexes: IndexBuilder
+    private let config: LogConfig
+    private let sizeBytes: Int64
+
+    init(_ log: Log) {
+        (segments, indexes, config, sizeBytes) = (log.segments, log.indexes, log.config, log.sizeBytes)
+    }
+
+    func count(below start: Offset) -> Int { segments.index(for: start) }
+
+    /// By `retention.ms`, among the segments that end at or before `limit`.
+    func countExpired(at now: Timestamp, upTo limit: Offset) throws(DiskError) -> Int {
+        guard config.cleanupDelete, config.retentionMs >= 0 else { return 0 }
+        var count = 0
+        while isCandidate(count, limit), try isExpired(count, at: now) { count += 1 }
+        return count
+    }
+
+    /// By `retention.bytes`.
+    func countExcess(upTo limit: Offset) -> Int {
+        guard config.cleanupDelete, config.retentionBytes >= 0 else { return 0 }
+        var (count, excess) = (0, sizeBytes - config.retentionBytes)
+        while isCandidate(count, limit), excess >= segments[count].size {
+            excess -= segments[count].size
+            count += 1
+        }
+        return count
+    }
+
+    /// When the first segment is due, in milliseconds. It is `now` if only the files can tell.
+    func nextDeletion(now: Timestamp) -> Int64? {
+        let first = segments[0]
+        guard config.cleanupDelete, first.size > 0 else { return nil }
+        if config.retentionBytes >= 0, sizeBytes - config.retentionBytes >= first.size {
+            return now.milliseconds
+        }
+        guard config.retentionMs >= 0 else { return nil }
+        return first.areTimesKnown
+            ? newestTime(of: first).adding(config.retentionMs).adding(1) : now.milliseconds
+    }
+
+    private func isCandidate(_ index: Int, _ limit: Offset) -> Bool {
+        index < segments.count - (segments.active.size == 0 ? 1 : 0) && segments.endOffset(at: index) <= limit
+    }
+
+    private func isExpired(_ index: Int, at now: Timestamp) throws(DiskError) -> Bool {
+        let segment = segments[index]
+        // Compaction may have emptied it.
+        if segment.size == 0 { return true }
+        try indexes.loadTimes(of: segment, end: segments.endOffset(at: index))
+        guard now.milliseconds.subtracting(newestTime(of: segment)) > config.retentionMs else { return false }
+        return try !hasUnindexedRecords(in: segment, since: now.milliseconds.subtracting(config.retentionMs))
+    }
+
+    /// Records without a timestamp count from when the segment was opened.
+    private func newestTime(of segment: Segment) -> Int64 {
+        segment.maxTimestamp >= 0 ? segment.maxTimestamp : segment.createdAt.milliseconds
+    }
+
+    /// Whether one of the last batches begins at `time` or later although its `maxTimestamp` is earlier.
+    /// Earlier releases stored that field as the producer sent it, and some producers send -1.
+    private func hasUnindexedRecords(in segment: Segment, since time: Int64) throws(DiskError) -> Bool {
+        var isFound = false
+        let start = Int64(try segment.index.last(segments.disk)?.position ?? 0)
+        try segment.forEachHeader(segments.disk, from: start) { header, _ in
+            let isComplete = header.recordCount > header.lastOffsetDelta && !header.hasDeleteHorizon
+            if isComplete, header.timestampType == .createTime, header.baseTimestamp >= time {
+                isFound = true
+            }
+        }
+        return isFound
+    }
+}

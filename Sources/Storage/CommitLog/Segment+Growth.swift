@@ -1,0 +1,84 @@
+import Ports
+import Records
+import Vocabulary
+
+/// When the active segment rolls, preallocates and starts its writeback.
+extension Segment {
+    private static let writebackBytes: Int64 = 512 << 10
+    private static let zeroFillBytes: ClosedRange<Int64> = 16 << 10...1 << 20
+    private static let zeros: [UInt8] = Array(repeating: 0, count: Int(zeroFillBytes.lowerBound))
+
+    /// - Parameter stagedBytes: of earlier batches of the same append, which `size` does not include yet.
+    func mustRoll(before header: BatchHeader, stagedBytes: Int, _ config: LogConfig, now: Timestamp) -> Bool {
+        guard canHold(header.lastOffset) else { return true }
+        let used = size + Int64(stagedBytes)
+        if used == 0 { return false }
+        if wasCut || used + Int64(header.sizeInBytes) > min(config.segmentBytes, Int64(Int32.max)) {
+            return true
+        }
+        let indexBytesMax = Int(max(config.segmentIndexBytes, 64))
+        if index.count * OffsetEntry.byteCount >= indexBytesMax
+            || (times.count + 1) * TimeEntry.byteCount > indexBytesMax
+        {
+            return true
+        }
+        // As in Kafka, the records' timestamps count if they have any.
+        let ageMs = firstTimestamp.flatMap { $0 >= 0 ? header.maxTimestamp.subtracting($0) : nil }
+        return ageMs ?? now.milliseconds - createdAt.milliseconds > rollAfterMs(config)
+    }
+
+    /// `segment.ms`, less a jitter that is constant for the segment.
+    func rollAfterMs(_ config: LogConfig) -> Int64 {
+        // The active segment is not compacted.
+        if config.cleanupCompact, config.maxCompactionLagMs < config.segmentMs {
+            return config.maxCompactionLagMs
+        }
+        guard config.segmentJitterMs > 0 else { return config.segmentMs }
+        var seed = UInt64(bitPattern: baseOffset.value)
+        for byte in directory.utf8 { seed = seed &* 0x100_0000_01B3 ^ UInt64(byte) }
+        var generator = SeededGenerator(seed: seed)
+        return config.segmentMs
+            - min(Int64.random(in: 0..<config.segmentJitterMs, using: &generator), config.segmentMs)
+    }
+
+    /// On ext4, appends into allocated blocks cost a fifth to a third less. A failure does no harm.
+    func preallocate(_ config: LogConfig, _ disk: any Disk) {
+        if config.fillsAhead { return fillWithZeros(config, disk) }
+        let step = config.reserveStepBytes
+        guard step > 0, size >= step / 16, size + step / 4 > reservedUpTo else { return }
+        reserve(upTo: min(config.segmentBytes, size + (size >= 16 * step ? 4 * step : step)), disk)
+    }
+
+    func reserve(upTo end: Int64, _ disk: any Disk) {
+        guard end > reservedUpTo else { return }
+        disk.reserve(log, upTo: end)
+        reservedUpTo = end
+    }
+
+    /// Keeps about a quarter of the segment's size ahead. The next append or fsync reports a failing disk.
+    private func fillWithZeros(_ config: LogConfig, _ disk: any Disk) {
+        let ahead = min(max(size / 4, Self.zeroFillBytes.lowerBound), Self.zeroFillBytes.upperBound)
+        let (start, end) = (max(size, reservedUpTo), min(config.segmentBytes, size + ahead))
+        guard size + ahead / 2 > reservedUpTo, start < end else { return }
+        Self.zeros.withUnsafeBytes { zeros in
+            let count = Int(end - start)
+            var pieces = Array(repeating: zeros, count: count / zeros.count)
+            pieces.append(UnsafeRawBufferPointer(rebasing: zeros[..<(count % zeros.count)]))
+            try? disk.write(pieces, to: log, at: start)
+        }
+        reservedUpTo = end
+    }
+
+    /// The next range to write back. Otherwise a late fsync would have so much to write that the journal stalls.
+    func takeWriteback() -> Range<Int64>? {
+        guard let start = writtenBackUpTo else {
+            // Staggers partitions that grow together.
+            let hash = directory.utf8.reduce(UInt64(0)) { $0 &* 33 &+ UInt64($1) }
+            writtenBackUpTo = size - Int64((hash &* 0x9E37_79B9_7F4A_7C15) >> 32) % Self.writebackBytes
+            return nil
+        }
+        guard size - start >= Self.writebackBytes else { return nil }
+        writtenBackUpTo = size
+        return max(0, start)..<size
+    }
+}

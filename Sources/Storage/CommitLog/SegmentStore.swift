@@ -1,0 +1,269 @@
+import Ports
+import Vocabulary
+
+/// One log's segment files and their manifest. Every creation, truncation, deletion and replacement of a
+/// segment goes through it. It knows nothing of producers or leader epochs.
+final class SegmentStore {
+    /// The state before an append.
+    struct Savepoint {
+        fileprivate let segmentCount: Int
+        fileprivate let active: Segment.Mark
+        fileprivate let sizeBytes: Int64
+        fileprivate let dirtyFileCount: Int
+    }
+
+    let disk: any Disk
+    let directory: String
+    let syncs: SyncTracker
+    let manifest: ManifestFiles
+    /// In offset order. The last one is active.
+    private(set) var segments: [Segment] = []
+    /// Without deleted segments, even while their files remain.
+    private(set) var sizeBytes: Int64 = 0
+    private let hasManifest: Bool
+    /// A failed append may have left bytes after the end of the active segment.
+    private var hasTrailingBytes: Bool = false
+    private var deleted: [(paths: [String], due: Timestamp)] = []
+    /// A compacted segment that is about to replace others.
+    @Indirect private var replacement: (path: String, entry: SegmentManifest.Entry)?
+
+    /// - Parameter hasManifest: false for the metadata log, which the quorum verifies.
+    init(disk: any Disk, directory: String, startOffset: Offset, hasManifest: Bool) {
+        (self.disk, self.directory, self.hasManifest) = (disk, directory, hasManifest)
+        syncs = SyncTracker(at: startOffset)
+        manifest = ManifestFiles(disk: disk, directory: directory)
+    }
+
+    var active: Segment { segments[segments.count - 1] }
+
+    // MARK: - Opening and closing
+
+    func createSegment(at offset: Offset, now: Timestamp) throws(DiskError) {
+        segments.append(try Segment.create(disk, directory, offset, now: now))
+        syncs.activeChanged()
+        syncs.directoryChanged()
+    }
+
+    func openSegment(at offset: Offset, hasAborted: Bool, now: Timestamp) throws(DiskError) {
+        segments.append(try Segment.open(disk, directory, offset, hasAborted: hasAborted, now: now))
+    }
+
+    /// Unlinks a segment that no reader uses.
+    func removeSegment(at index: Int) throws(DiskError) {
+        syncs.forget(segments[index].log)
+        let segment = segments.remove(at: index)
+        segment.tail?.discard()
+        syncs.directoryChanged()
+        for path in paths(of: segment.baseOffset) { try disk.remove(path) }
+    }
+
+    func finishRecovery() { sizeBytes = segments.reduce(0) { $0 + $1.size } }
+
+    func close() { for segment in segments { segment.close(disk) } }
+
+    // MARK: - Appending
+
+    var savepoint: Savepoint {
+        Savepoint(
+            segmentCount: segments.count, active: active.mark, sizeBytes: sizeBytes,
+            dirtyFileCount: syncs.fileCount)
+    }
+
+    func activeGrew(by byteCount: Int, now: Timestamp) {
+        sizeBytes += Int64(byteCount)
+        syncs.appended(at: now)
+    }
+
+    /// Undoes a failed append. Bytes that cannot be truncated now are truncated before the next append, so that
+    /// recovery never finds rejected records among accepted ones.
+    func rollBack(to savepoint: Savepoint) {
+        syncs.forgetFiles(after: savepoint.dirtyFileCount)
+        while segments.count > savepoint.segmentCount { try? removeSegment(at: segments.count - 1) }
+        (sizeBytes, hasTrailingBytes) = (savepoint.sizeBytes, true)
+        syncs.activeChanged()
+        try? active.restore(savepoint.active, disk)
+        try? truncateTrailingBytes()
+    }
+
+    func truncateTrailingBytes() throws(DiskError) {
+        guard hasTrailingBytes else { return }
+        // While the tail has bytes, the file is shorter than the segment and must not be extended.
+        if try disk.size(active.log) >= active.size { try disk.truncate(active.log, to: active.size) }
+        (active.reservedUpTo, hasTrailingBytes) = (0, false)
+    }
+
+    /// Writes all that the active segment holds in memory, for the next fsync.
+    func sealActive() throws(DiskError) {
+        try active.seal(disk)
+        active.releaseMemory()
+        for file in active.files { syncs.add(file) }
+    }
+
+    func flushActiveIndexes() throws(DiskError) {
+        if try active.index.flush(disk) { syncs.directoryChanged() }
+        if try active.times.flush(disk) { syncs.directoryChanged() }
+        if try active.flushAborted(disk) { syncs.directoryChanged() }
+        for file in active.indexes.files { syncs.add(file) }
+        active.indexes.releaseFlushedEntries()
+    }
+
+    /// Starts a new segment, which replaces the active one if that is empty.
+    /// - Parameter leavingGap: the last batch ends before `offset`, which the manifest would report as a loss.
+    /// - Parameter sealed: runs before the new segment exists.
+    func roll(at offset: Offset, leavingGap: Bool, now: Timestamp, sealed: () throws(DiskError) -> Void)
+        throws(DiskError)
+    {
+        if leavingGap { try manifest.discard() }
+        if active.size > 0 {
+            if hasManifest, segments.count == 1, !leavingGap { try manifest.begin(at: active.baseOffset) }
+            try sealActive()
+            try sealed()
+            try createSegment(at: offset, now: now)
+        } else if active.baseOffset != offset {
+            try createSegment(at: offset, now: now)
+            try removeSegment(at: segments.count - 2)
+        }
+    }
+
+    /// Writes the manifest if it has changed. The next fsync makes it durable.
+    func updateManifest(force: Bool = false) throws(DiskError) {
+        if hasManifest { try manifest.update(segments, replacement: replacement?.entry, syncs, force: force) }
+    }
+
+    /// The same, without visiting the older segments if there were only appends and rolls.
+    func extendManifest() throws(DiskError) {
+        if try !manifest.extend(segments, replacement: replacement?.entry, syncs) { try updateManifest() }
+    }
+
+    // MARK: - Truncation and deletion
+
+    /// Deletes the segments from `index` on.
+    /// - Parameter offset: where a new active segment starts. Nil keeps the one before `index` active.
+    /// - Parameter syncingAbove: the deletion of each later segment is made durable before the next.
+    func deleteSegments(
+        from index: Int, restartingAt offset: Offset?, syncingAbove: Offset = Offset(.max), now: Timestamp,
+        removal: Timestamp
+    )
+        throws(DiskError)
+    {
+        for segment in segments[index...].reversed() {
+            try delete(segment, removal: removal)
+            if segment.baseOffset > syncingAbove { try disk.sync(.directory(directory)) }
+        }
+        let obsolete = index..<segments.count
+        if let offset {
+            try disk.waitingForDescriptors { () throws(DiskError) in try createSegment(at: offset, now: now) }
+        }
+        segments.removeSubrange(obsolete)
+        hasTrailingBytes = false
+    }
+
+    func truncateActive(to position: Int64) throws(DiskError) {
+        let segment = active
+        try segment.tail?.flush()
+        try disk.truncate(segment.log, to: position)
+        sizeBytes -= segment.size - position
+        if position < segment.size { segment.wasCut = true }
+        (segment.size, segment.reservedUpTo) = (position, 0)
+    }
+
+    func deleteFirst(removal: Timestamp) throws(DiskError) -> Segment {
+        try delete(segments[0], removal: removal)
+        return segments.removeFirst()
+    }
+
+    /// Renames the files, which stay readable for responses in progress until `removal`.
+    private func delete(_ segment: Segment, removal: Timestamp) throws(DiskError) {
+        var renamed: [String] = []
+        for path in paths(of: segment.baseOffset) {
+            do {
+                try disk.rename(path, to: path + LogPaths.deleted)
+                renamed.append(path + LogPaths.deleted)
+            } catch {
+                guard error.reason == .notFound else { throw error }
+            }
+        }
+        deleted.append((renamed, removal))
+        forget(segment)
+    }
+
+    private func forget(_ segment: Segment) {
+        segment.tail?.discard()
+        sizeBytes -= segment.size
+        for file in segment.files { syncs.forget(file) }
+        syncs.directoryChanged()
+    }
+
+    var nextFileRemoval: Timestamp? { deleted.first?.due }
+
+    func removeDeletedFiles(while isDue: (Timestamp) -> Bool) throws(DiskError) {
+        while let first = deleted.first, isDue(first.due) {
+            for path in first.paths { try disk.remove(path) }
+            deleted.removeFirst()
+        }
+    }
+
+    /// The segment, and then its indexes.
+    private func paths(of baseOffset: Offset) -> [String] {
+        [".log", ".index", ".timeindex", ".txnindex"].map { LogPaths.file(directory, baseOffset, $0) }
+    }
+
+    // MARK: - Compaction
+
+    /// Names the compacted segment after the range that it replaces, so that recovery can finish the job.
+    /// - Returns: false if one of the old segments has changed or is gone.
+    func prepareReplacement(of old: ArraySlice<SegmentView>, by new: Segment) throws(DiskError) -> Bool {
+        guard let first = old.first, let last = old.last, range(of: old) != nil else { return false }
+        let path = LogPaths.compacted(directory, first.baseOffset..<last.endOffset)
+        try disk.rename(first.path + LogPaths.cleaned, to: path)
+        replacement = (path, try SegmentManifest.Entry(new, end: last.endOffset, disk))
+        try updateManifest(force: true)
+        return true
+    }
+
+    func cancelReplacement() throws(DiskError) {
+        if let path = replacement?.path { try disk.remove(path) }
+        replacement = nil
+    }
+
+    /// Call once the prepared name is durable. After an error the old segments remain.
+    @_optimize(none)
+    func replace(_ old: ArraySlice<SegmentView>, now: Timestamp, removal: Timestamp) throws(DiskError) -> Bool
+    {
+        guard let first = old.first, let compacted = replacement?.path, let range = range(of: old) else {
+            return false
+        }
+        replacement = nil
+        let oldPaths = old.flatMap { paths(of: $0.baseOffset) }.filter(disk.exists)
+        let indexPaths = paths(of: first.baseOffset).dropFirst().filter { disk.exists($0 + LogPaths.cleaned) }
+        var renames: [(from: String, to: String)] = oldPaths.map { ($0, $0 + LogPaths.deleted) }
+        renames += indexPaths.map { ($0 + LogPaths.cleaned, $0) }
+        renames.append((compacted, first.path))
+        var doneCount = 0
+        let new: Segment
+        do throws(DiskError) {
+            for (from, to) in renames {
+                try disk.rename(from, to: to)
+                doneCount += 1
+            }
+            let hasAborted = indexPaths.contains { $0.hasSuffix(".txnindex") }
+            new = try Segment.open(disk, directory, first.baseOffset, hasAborted: hasAborted, now: now)
+        } catch {
+            for (from, to) in renames[..<doneCount].reversed() { try? disk.rename(to, to: from) }
+            throw error
+        }
+        deleted.append((oldPaths.map { $0 + LogPaths.deleted }, removal))
+        for segment in segments[range] { forget(segment) }
+        segments.replaceSubrange(range, with: [new])
+        sizeBytes += new.size
+        return true
+    }
+
+    private func range(of old: ArraySlice<SegmentView>) -> Range<Int>? {
+        guard let start = segments.firstIndex(where: { $0.baseOffset == old.first?.baseOffset }),
+            start + old.count < segments.count,
+            zip(segments[start...], old).allSatisfy({ $0.log == $1.log && $0.size == $1.size })
+        else { return nil }
+        return start..<start + old.count
+    }
+}

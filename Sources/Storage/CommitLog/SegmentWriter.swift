@@ -1,0 +1,86 @@
+import Journal
+import Ports
+import Records
+import Vocabulary
+
+/// Collects the batches of one append, and stores them with one write or copy for each segment that they touch.
+/// It refers to the caller's bytes until the next `begin`.
+final class SegmentWriter {
+    private let partition: TopicPartition
+    private let topicID: TopicID
+    private var pieces: [UnsafeRawBufferPointer] = []
+    private var written: [(entry: JournalEntry, pieces: Range<Int>)] = []
+    private var staged: [BatchHeader] = []
+    /// The log's end before the first staged batch.
+    private var stagedFrom: Offset = 0
+    private(set) var stagedBytes: Int = 0
+    private(set) var writtenBytes: Int = 0
+    /// Where the written batches begin.
+    private(set) var boundaries: [Boundaries.Recent] = []
+
+    init(partition: TopicPartition, topicID: TopicID) {
+        (self.partition, self.topicID) = (partition, topicID)
+    }
+
+    func begin() {
+        pieces.removeAll(keepingCapacity: true)
+        written.removeAll(keepingCapacity: true)
+        staged.removeAll(keepingCapacity: staged.count <= 16)
+        boundaries.removeAll(keepingCapacity: boundaries.count <= 128)
+        (stagedBytes, writtenBytes) = (0, 0)
+    }
+
+    func stage(_ header: BatchHeader, _ bytes: UnsafeRawBufferPointer, logEnd: Offset) {
+        invariant(
+            header.sizeInBytes == bytes.count,
+            "batch size \(header.sizeInBytes) does not match buffer size \(bytes.count)")
+        if staged.isEmpty { stagedFrom = logEnd }
+        if !staged.isEmpty, let last = pieces.last,
+            last.baseAddress?.advanced(by: last.count) == bytes.baseAddress
+        {
+            pieces[pieces.count - 1] = UnsafeRawBufferPointer(
+                start: last.baseAddress, count: last.count + bytes.count)
+        } else {
+            pieces.append(bytes)
+        }
+        staged.append(header)
+        stagedBytes += bytes.count
+    }
+
+    /// Appends the staged batches to the active segment.
+    /// - Parameter budget: lets them stay in the tail. Without one, the file gets them and everything before them.
+    func write(to store: SegmentStore, budget: TailBudget?, indexInterval: Int, now: Timestamp)
+        throws(DiskError)
+    {
+        let segment = store.active
+        if budget == nil { try segment.tail?.flush() }
+        guard let end = staged.last?.nextOffset else { return }
+        let range = (written.last?.pieces.upperBound ?? 0)..<pieces.count
+        let tail = budget.map { segment.makeTail(store.disk, $0) }
+        if tail?.append(pieces[range], byteCount: stagedBytes, at: segment.size) != true {
+            try tail?.flush()
+            try store.disk.write(
+                written.isEmpty ? pieces : Array(pieces[range]), to: segment.log, at: segment.size)
+        }
+        let entry = JournalEntry(
+            partition: partition, topicID: topicID, offsets: stagedFrom..<Offset(end),
+            segment: segment.baseOffset,
+            position: segment.size, byteCount: stagedBytes, isContinuous: false)
+        written.append((entry, range))
+        for header in staged {
+            segment.note(header, at: segment.size, interval: indexInterval)
+            boundaries.append(
+                .init(lastOffset: header.lastOffset, baseOffset: header.baseOffset, position: segment.size))
+            segment.size += Int64(header.sizeInBytes)
+        }
+        store.activeGrew(by: stagedBytes, now: now)
+        staged.removeAll(keepingCapacity: staged.count <= 16)
+        (writtenBytes, stagedBytes) = (writtenBytes + stagedBytes, 0)
+    }
+
+    func append(to journal: Journal, isContinuous: Bool, waiter: UInt64) -> UInt64? {
+        for index in written.indices { written[index].entry.isContinuous = isContinuous }
+        defer { written.removeAll(keepingCapacity: true) }
+        return journal.append(written, pieces, waiter: waiter)
+    }
+}

@@ -1,0 +1,48 @@
+import Ports
+import Vocabulary
+
+/// A log's producer snapshots.
+struct SnapshotFiles {
+    /// Ascending.
+    private(set) var offsets: [Offset] = []
+
+    mutating func write(_ producers: ProducerStates, at offset: Offset, in store: SegmentStore)
+        throws(DiskError)
+    {
+        guard offsets.last != offset else { return }
+        let file = try store.disk.writeWhole(path(offset, store), ProducerSnapshot.encode(producers))
+        offsets.append(offset)
+        store.syncs.add(file, closing: true)
+        store.syncs.directoryChanged()
+    }
+
+    /// Nil if the snapshot is missing or corrupt.
+    func read(at offset: Offset, in store: SegmentStore, now: Timestamp) throws(DiskError) -> ProducerStates?
+    {
+        try store.disk.readWhole(path(offset, store)).flatMap { ProducerSnapshot.decode($0, now: now) }
+    }
+
+    mutating func remove(in store: SegmentStore, where isObsolete: (Offset) -> Bool) throws(DiskError) {
+        while let index = offsets.firstIndex(where: isObsolete) {
+            try store.disk.remove(path(offsets[index], store))
+            offsets.remove(at: index)
+        }
+    }
+
+    /// Keeps two at or below the recovery point, in case one is corrupt.
+    mutating func removeSuperseded(in store: SegmentStore) throws(DiskError) {
+        guard let last = offsets.prefix(while: { $0 <= store.syncs.recoveryPoint }).dropLast(2).last else {
+            return
+        }
+        try remove(in: store) { $0 <= last }
+    }
+
+    /// Removes the snapshots that a failed append has written.
+    mutating func rollBack(toCount count: Int, in store: SegmentStore) {
+        while offsets.count > count { try? store.disk.remove(path(offsets.removeLast(), store)) }
+    }
+
+    private func path(_ offset: Offset, _ store: SegmentStore) -> String {
+        LogPaths.file(store.directory, offset, ".snapshot")
+    }
+}

@@ -1,0 +1,27 @@
+import Synchronization
+
+/// Limits the memory of all `SegmentTail`s of a broker.
+package final class TailBudget: Sendable {
+    package let bytesMax: Int
+    private let used: Atomic<Int> = Atomic(0)
+    private let isPressureReported: Atomic<Bool> = Atomic(false)
+
+    package init(bytesMax: Int) { self.bytesMax = bytesMax }
+
+    package var usedBytes: Int { used.load(ordering: .relaxed) }
+
+    /// Whether more than half is in use. True only once until `pressureHandled`.
+    package func takePressure() -> Bool {
+        usedBytes > bytesMax / 2 && !isPressureReported.exchange(true, ordering: .relaxed)
+    }
+
+    package func pressureHandled() { isPressureReported.store(false, ordering: .relaxed) }
+
+    func reserve(_ byteCount: Int) -> Bool {
+        if used.add(byteCount, ordering: .relaxed).newValue <= bytesMax { return true }
+        release(byteCount)
+        return false
+    }
+
+    func release(_ byteCount: Int) { used.subtract(byteCount, ordering: .relaxed) }
+}

@@ -1,0 +1,90 @@
+import Ports
+import Records
+import SimulatedDisk
+import Synchronization
+import Testing
+import Vocabulary
+
+@testable import CommitLog
+
+struct SegmentTailTests {
+    private func records(_ count: Int, time: Int64 = 0) -> [UInt8] {
+        var builder = BatchBuilder()
+        for index in 0..<count {
+            builder.append(timestamp: time, key: nil, value: Array(repeating: UInt8(index), count: 200))
+        }
+        return builder.finish(baseOffset: 0)
+    }
+
+    /// The model is a log without a tail.
+    @Test(arguments: 0..<20 as Range<UInt64>)
+    func `a tail changes neither what readers get nor the files`(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let (disk, modelDisk, budget) = (SimulatedDisk(), SimulatedDisk(), TailBudget(bytesMax: 40_000))
+        let (log, model) = (
+            try makeLog(disk) { $0.segmentBytes = 90_000 },
+            try makeLog(modelDisk) { $0.segmentBytes = 90_000 }
+        )
+        var mostUsed = 0
+        for step in 0..<150 as Range<Int64> {
+            let offset = Offset(Int64.random(in: 0...log.endOffset.value, using: &random))
+            #expect(
+                try log.reader.batches(from: offset, maxBytes: 30_000)
+                    == model.reader.batches(from: offset, maxBytes: 30_000))
+            let time = Timestamp(milliseconds: max(0, step - 3))
+            #expect(
+                try log.offset(atOrAfter: time, bound: log.endOffset)
+                    == model.offset(atOrAfter: time, bound: log.endOffset))
+            let batches = (0..<2).map { _ in records(Int.random(in: 1...25, using: &random), time: step) }
+            switch Int.random(in: 0..<24, using: &random) {
+            case 0:
+                for each in [log, model] { try each.truncate(to: max(offset, each.endOffset + -60), now: 0) }
+            case 1: try log.tail?.flush()
+            case 2:
+                for each in [log, model] {
+                    try each.syncAll(checkpoint: true)
+                    each.closeIfIdle()
+                }
+            case 3, 4:
+                disk.cutNextWrite(after: Int.random(in: 0..<500, using: &random))
+                let isAppended = (try? log.append(all: batches, budget: step % 2 == 0 ? budget : nil)) != nil
+                disk.clearFaults()
+                if isAppended { try model.append(all: batches) }
+            case let kind:
+                #expect(
+                    try log.append(all: batches, budget: kind == 5 ? nil : budget)
+                        == model.append(all: batches))
+            }
+            mostUsed = max(mostUsed, budget.usedBytes)
+        }
+        for each in [log, model] { try each.close() }
+        for path in Set(disk.paths + modelDisk.paths) where path.hasSuffix(".log") {
+            #expect(disk.bytes(of: path) == modelDisk.bytes(of: path))
+        }
+        #expect((20_000...40_000).contains(mostUsed) && budget.usedBytes == 0)
+    }
+
+    @Test func `appends and reads continue during a write`() throws {
+        let (disk, budget) = (WatchedDisk(), TailBudget(bytesMax: 1 << 20))
+        let log = try Log.create(
+            disk: disk, topicPartition: partition, topicID: topicID, config: LogConfig(), now: 0)
+        let batch = records(30)
+        try log.append(all: [batch], budget: budget)
+        let readDuringWrite = Mutex<[UInt8]?>(nil)
+        disk.watch { operation in
+            guard operation == .write else { return }
+            _ = try? log.append(all: [batch], budget: budget)
+            readDuringWrite.withLock { $0 = try? log.reader.batches(from: 0, maxBytes: 1 << 20) }
+        }
+        try log.tail?.flush()
+        disk.watch(nil)
+        #expect(log.tail?.unwrittenFrom == Int64(batch.count))
+        let slice = try #require(try log.read(from: 0, maxBytes: 1 << 20, bound: 60, minOneBatch: true))
+        let mixed = try log.bytes(of: slice)
+        try log.tail?.flush()
+        let stored = disk.disk.bytes(of: path(0))
+        #expect(mixed.count == 2 * batch.count && mixed == stored)
+        #expect(try log.bytes(of: slice) == stored)
+        #expect(readDuringWrite.withLock { $0 } == stored)
+    }
+}
