@@ -42,11 +42,11 @@ struct EarlierReleaseBatchTests {
         clean: Bool
     ) throws {
         for producer: Int64 in [7, 8] {
-            let start = replica.log.endOffset.value
             try replica.append(emptyBatch(like: header(replica.batch(["a": "1"], transaction: producer))))
             #expect(replica.isStable)
-            replica.log.producerStates[producer]?.currentTransactionStart = start
         }
+        replica.log.producerStates[7]?.currentTransactionStart = 0
+        replica.log.producerStates[8]?.currentTransactionStart = 1
         try replica.write(["a": "2"])
         try replica.write(["b": "open"], transaction: 8)
         try replica.restart(at: 0, clean: clean)

@@ -43,7 +43,7 @@ struct SegmentTailTests {
             case 2:
                 for each in [log, model] {
                     try each.syncAll(checkpoint: true)
-                    each.closeIfIdle()
+                    try each.closeIfIdle()
                 }
             case 3, 4:
                 disk.cutNextWrite(after: Int.random(in: 0..<500, using: &random))
@@ -64,6 +64,43 @@ struct SegmentTailTests {
         #expect((20_000...40_000).contains(mostUsed) && budget.usedBytes == 0)
     }
 
+    @Test func `a full disk rejects an append before the tail takes it`() throws {
+        let (disk, budget) = (SimulatedDisk(), TailBudget(bytesMax: 1 << 20))
+        let log = try makeLog(disk)
+        try log.append(all: [records(5)], budget: budget)
+        disk.limitSpace(to: 0)
+        #expect(throws: DiskError.self) {
+            for _ in 0..<10 { try log.append(all: [records(1)], budget: budget) }
+        }
+        try log.tail?.flush()
+        #expect(log.endOffset > 5 && disk.bytes(of: path(0))?.count == Int(log.sizeBytes))
+    }
+
+    @Test func `recovery truncates at a small batch that the journal did not restore`() throws {
+        let disk = SimulatedDisk()
+        var builder = BatchBuilder()
+        builder.append(timestamp: 0, key: nil, value: [1])
+        let batch = builder.finish(baseOffset: 0)
+        try makeLog(disk).append(batch, batch, batch)
+        var bytes = try #require(disk.bytes(of: path(0)))
+        for index in batch.count..<2 * batch.count { bytes[index] = 0 }
+        disk.setBytes(bytes, of: path(0))
+        #expect(try openLog(disk).0.endOffset == 1)
+    }
+
+    @Test(arguments: [0, 1] as [Offset]) func `a truncation that cannot create its segment deletes none`(
+        offset: Offset
+    ) throws {
+        let disk = SimulatedDisk()
+        let log = try makeLog(disk) { $0.segmentBytes = 300 }
+        try log.append(records(1), records(1), records(1))
+        disk.fail(.open, with: .noSpace)
+        #expect(throws: LogError.self) { try log.truncate(to: offset, now: 0) }
+        #expect(log.segments.allSatisfy { disk.exists($0.path) })
+        try log.truncate(to: offset, now: 0)
+        #expect(log.sizeBytes == offset.value * Int64(records(1).count))
+    }
+
     @Test func `appends and reads continue during a write`() throws {
         let (disk, budget) = (WatchedDisk(), TailBudget(bytesMax: 1 << 20))
         let log = try Log.create(
@@ -72,7 +109,7 @@ struct SegmentTailTests {
         try log.append(all: [batch], budget: budget)
         let readDuringWrite = Mutex<[UInt8]?>(nil)
         disk.watch { operation in
-            guard operation == .write else { return }
+            guard operation == .write, log.endOffset == 30 else { return }
             _ = try? log.append(all: [batch], budget: budget)
             readDuringWrite.withLock { $0 = try? log.reader.batches(from: 0, maxBytes: 1 << 20) }
         }

@@ -43,8 +43,9 @@ package protocol Disk: AnyObject, Sendable {
         _ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer
     ) throws(DiskError) -> Int
     func truncate(_ file: FileID, to size: Int64) throws(DiskError)
-    /// Sets blocks aside up to `size` without changing the file's size. A hint: it may do nothing.
-    func reserve(_ file: FileID, upTo size: Int64)
+    /// Sets blocks aside up to `size` without changing the file's size. `truncate` releases them.
+    /// - Returns: false if the disk is full, or the file system cannot do it.
+    func reserve(_ file: FileID, upTo size: Int64) -> Bool
     /// Blocks until the target is on stable storage. After a throw the directory must be taken offline: the kernel may
     /// have dropped the pages, so that a second sync would lie.
     func sync(_ target: SyncTarget) throws(DiskError)

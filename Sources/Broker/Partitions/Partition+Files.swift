@@ -173,7 +173,8 @@ extension Partition {
         do throws(DiskError) {
             result.sync = try files.nextSync(of: self, loop: loop, isAwaited: isUrgent && !files.writeCaching)
         } catch {
-            result.failure = Self.failure(of: error, id)
+            // The tail could not be written. The records stay, and commit when `TailWriter` has retried.
+            if !error.isResourceShortage { result.failure = Self.failure(of: error, id) }
         }
         return result
     }
@@ -185,7 +186,7 @@ extension Partition {
     /// Nil unless the journal is expected to take the append. Otherwise an fsync of the segment follows, or the page cache was promised.
     func tailBudget(_ files: borrowing Files, _ log: Log, byteCount: Int) -> TailBudget? {
         guard disk.journal != nil, !files.writeCaching, !files.isBusy, log.isInPlace,
-            standing.withLock({ !$0.writeCaching && $0.durable.journaledBytes + byteCount <= Self.journaledBytesMax })
+            standing.withLock({ !$0.writeCaching && $0.durable.isContinuous && $0.durable.journaledBytes + byteCount <= Self.journaledBytesMax })
         else { return nil }
         return disk.tailBudget
     }

@@ -49,7 +49,11 @@ package struct PartitionStorage {
         return try partition.withLog { log, _ in log.isFlushDue(now: now) }
     }
 
-    package func closeIfIdle() throws(Failure) { try partition.withLog { log, _ in log.closeIfIdle() } }
+    package func closeIfIdle() throws(Failure) {
+        try partition.withLog { log, _ throws(LogError) in
+            do throws(DiskError) { try log.closeIfIdle() } catch { throw .disk(error) }
+        }
+    }
 
     package func repair(_ damage: LogRepair.Damage, with batch: [UInt8]) throws(Failure) -> Bool {
         try partition.withLog { log, _ throws(LogError) in try LogRepair(log).replace(damage, with: batch) }

@@ -30,7 +30,7 @@ final class UnusableDisk: Disk {
         _ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer
     ) throws(DiskError) -> Int { throw reason }
     func truncate(_ file: FileID, to size: Int64) throws(DiskError) { throw reason }
-    func reserve(_ file: FileID, upTo size: Int64) {}
+    func reserve(_ file: FileID, upTo size: Int64) -> Bool { false }
     func sync(_ target: SyncTarget) throws(DiskError) { throw reason }
     func syncAll() throws(DiskError) { throw reason }
     func space() throws(DiskError) -> DiskSpace { throw reason }

@@ -1,4 +1,4 @@
-import Ports
+package import Ports
 package import Vocabulary
 
 /// One partition's log, in Kafka's file format.
@@ -72,10 +72,11 @@ package final class Log: @unchecked Sendable {
         return new
     }
 
-    /// Closes the descriptors and frees the buffers and caches, if a checkpoint covers the whole log. The next
+    /// Closes the descriptors and frees the buffers, caches and reserved blocks, if a checkpoint covers the whole log. The next
     /// read or append opens what it needs.
-    package func closeIfIdle() {
+    package func closeIfIdle() throws(DiskError) {
         guard !isIdle, recoveryPoint == endOffset, store.syncs.pending.isEmpty else { return }
+        if !config.preallocate { try active.releaseReservation(disk) }
         writer = nil
         sequencer.releaseBuffers()
         active.releaseMemory()

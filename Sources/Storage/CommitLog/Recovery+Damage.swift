@@ -113,6 +113,12 @@ extension Recovery {
         _ segment: Segment, _ range: Range<Int64>, expected: Offset
     ) throws(DiskError) -> Bool {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: 64 << 10)
+        // A replay of the journal leaves exactly this for a batch that the journal did not take.
+        if range.count >= BatchHeader.byteCount, range.count < 2 * Self.sectorSize,
+            try scanner.bytes(at: range.lowerBound, count: range.count)?.allSatisfy({ $0 == 0 }) == true
+        {
+            return true
+        }
         var sector = range.lowerBound / Self.sectorSize * Self.sectorSize
         while sector < range.upperBound {
             let from = max(sector, range.lowerBound)

@@ -51,8 +51,23 @@ extension Segment {
 
     func reserve(upTo end: Int64, _ disk: any Disk) {
         guard end > reservedUpTo else { return }
-        disk.reserve(log, upTo: end)
-        reservedUpTo = end
+        (isReserved, reservedUpTo) = (disk.reserve(log, upTo: end), end)
+    }
+
+    /// The tail takes only bytes whose blocks are allocated, so that neither its write nor a replay of the journal
+    /// after a kill can find the disk full. A small segment doubles its reservation.
+    func reserveForTail(_ byteCount: Int, _ budget: TailBudget, _ disk: any Disk) -> Bool {
+        let end = size + Int64(byteCount)
+        if end > reservedUpTo {
+            reserve(upTo: end + min(max(end, budget.reservationBytesMin), Int64(SegmentTail.bytesMax)), disk)
+        }
+        return isReserved
+    }
+
+    /// The tail must be written.
+    func releaseReservation(_ disk: any Disk) throws(DiskError) {
+        if reservedUpTo < 0 || reservedUpTo > size { try disk.truncate(log, to: size) }
+        reservedUpTo = 0
     }
 
     /// Keeps about a quarter of the segment's size ahead. The next append or fsync reports a failing disk.

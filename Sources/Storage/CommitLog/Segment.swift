@@ -31,6 +31,8 @@ final class Segment {
     let isReopened: Bool
     /// Blocks are set aside up to here; beyond `size` they must be given back. -1: unknown, since before a crash.
     var reservedUpTo: Int64 = 0
+    /// The last reservation succeeded.
+    var isReserved = false
     /// So far its bytes have begun to be written to the disk; nil: nobody cared yet.
     var writtenBackUpTo: Int64?
     /// Batches were cut off its end. It does not grow again: where they lay a reader may still be reading.
@@ -234,8 +236,7 @@ final class Segment {
         try index.flush(disk)
         try times.flush(disk)
         _ = try flushAborted(disk)
-        if reservedUpTo < 0 || reservedUpTo > size { try disk.truncate(log, to: size) }
-        reservedUpTo = 0
+        try releaseReservation(disk)
     }
 
     func close(_ disk: any Disk) {

@@ -88,8 +88,11 @@ final class SegmentStore {
     func truncateTrailingBytes() throws(DiskError) {
         guard hasTrailingBytes else { return }
         // While the tail has bytes, the file is shorter than the segment and must not be extended.
-        if try disk.size(active.log) >= active.size { try disk.truncate(active.log, to: active.size) }
-        (active.reservedUpTo, hasTrailingBytes) = (0, false)
+        if try disk.size(active.log) >= active.size {
+            try disk.truncate(active.log, to: active.size)
+            active.reservedUpTo = 0
+        }
+        hasTrailingBytes = false
     }
 
     /// Writes all that the active segment holds in memory, for the next fsync.
@@ -146,12 +149,20 @@ final class SegmentStore {
     )
         throws(DiskError)
     {
+        // Created first, so that a full disk cannot leave the log without an active segment.
+        let next = directory + "/next-segment.tmp"
+        if offset != nil {
+            disk.close(
+                try disk.waitingForDescriptors { () throws(DiskError) in try disk.open(next, .create) })
+        }
         for segment in segments[index...].reversed() {
             try delete(segment, removal: removal)
             if segment.baseOffset > syncingAbove { try disk.sync(.directory(directory)) }
         }
         let obsolete = index..<segments.count
         if let offset {
+            try disk.rename(next, to: LogPaths.file(directory, offset, ".log"))
+
             try disk.waitingForDescriptors { () throws(DiskError) in try createSegment(at: offset, now: now) }
         }
         segments.removeSubrange(obsolete)

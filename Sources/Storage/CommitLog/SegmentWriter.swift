@@ -56,9 +56,11 @@ final class SegmentWriter {
         if budget == nil { try segment.tail?.flush() }
         guard let end = staged.last?.nextOffset else { return }
         let range = (written.last?.pieces.upperBound ?? 0)..<pieces.count
-        let tail = budget.map { segment.makeTail(store.disk, $0) }
+        let tail = budget.flatMap {
+            segment.reserveForTail(stagedBytes, $0, store.disk) ? segment.makeTail(store.disk, $0) : nil
+        }
         if tail?.append(pieces[range], byteCount: stagedBytes, at: segment.size) != true {
-            try tail?.flush()
+            try segment.tail?.flush()
             try store.disk.write(
                 written.isEmpty ? pieces : Array(pieces[range]), to: segment.log, at: segment.size)
         }

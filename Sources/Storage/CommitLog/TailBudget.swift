@@ -10,6 +10,9 @@ package final class TailBudget: Sendable {
 
     package var usedBytes: Int { used.load(ordering: .relaxed) }
 
+    /// The disk space that a new tail reserves: its share among a thousand partitions.
+    var reservationBytesMin: Int64 { Int64(min(bytesMax / 1024, 32 << 10)) }
+
     /// Whether more than half is in use. True only once until `pressureHandled`.
     package func takePressure() -> Bool {
         usedBytes > bytesMax / 2 && !isPressureReported.exchange(true, ordering: .relaxed)

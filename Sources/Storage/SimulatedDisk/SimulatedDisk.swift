@@ -182,7 +182,7 @@ extension SimulatedDisk {
                 failure = DiskError(.io(5), "write", path)
             }
             // What lies within the file has its blocks already.
-            let within = max(0, Int64(state.files[inode]!.bytes.count) - position)
+            let within = max(0, max(Int64(state.files[inode]!.bytes.count), state.files[inode]!.reservedSize) - position)
             if let left = state.faults.spaceLeft {
                 if left < Int64(allowed) - within {
                     allowed = Int(within + left)
@@ -234,11 +234,19 @@ extension SimulatedDisk {
         try with { state throws(DiskError) in
             let inode = try state.inode(file, "truncate")
             try state.begin(.truncate, state.open[file.value]!.path)
+            state.files[inode]!.reservedSize = 0
             if state.files[inode]!.bytes.count != Int(size) { state.change(inode) { $0.truncate(to: Int(size)) } }
         }
     }
 
-    package func reserve(_ file: FileID, upTo size: Int64) {}
+    /// The blocks count as used only when they are written.
+    package func reserve(_ file: FileID, upTo size: Int64) -> Bool {
+        peek { state in
+            guard let inode = state.open[file.value]?.inode, state.faults.spaceLeft == nil, state.used + size <= state.total else { return false }
+            state.files[inode]!.reservedSize = max(size, state.files[inode]!.reservedSize)
+            return true
+        }
+    }
 
     package func syncAll() throws(DiskError) {
         guard isSyncAllReliable else { return }

@@ -18,6 +18,8 @@ struct SimulatedFile {
     private(set) var bytes: [UInt8] = []
     /// How many names it has, the running system's and the medium's together.
     var links = 0
+    /// Writes up to here succeed on a full disk.
+    var reservedSize: Int64 = 0
     /// The ids under which it is open.
     var openIDs: Set<Int> = []
     /// Never empty: the first is what is durable.
@@ -76,6 +78,7 @@ struct SimulatedFile {
     /// What is left when the power fails: the durable bytes, and of the pages changed since either a prefix or any
     /// of them, one of them possibly torn at a sector's border.
     mutating func losePower(using generator: inout some RandomNumberGenerator) {
+        reservedSize = 0
         guard isDirty else { return }
         let current = bytes
         let dirty = Set(layers.flatMap(\.pages.keys)).sorted()

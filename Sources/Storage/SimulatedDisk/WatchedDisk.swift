@@ -64,7 +64,7 @@ package final class WatchedDisk<Watched: Disk>: Disk {
         tell(.truncate)
         try disk.truncate(file, to: size)
     }
-    package func reserve(_ file: FileID, upTo size: Int64) { disk.reserve(file, upTo: size) }
+    package func reserve(_ file: FileID, upTo size: Int64) -> Bool { disk.reserve(file, upTo: size) }
     package func sync(_ target: SyncTarget) throws(DiskError) {
         tell(.sync)
         try disk.sync(target)

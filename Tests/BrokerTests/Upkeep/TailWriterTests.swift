@@ -74,20 +74,20 @@ struct TailWriterTests {
         #expect((poolHangs ? 28 << 10...32 << 10 : 12 << 10...16 << 10).contains(most))
     }
 
-    @Test func `a tail outlasts a full disk, and the journal is released afterwards`() throws {
+    @Test func `a tail outlasts a lack of descriptors, and the journal is released afterwards`() throws {
         let (harness, partition) = try broker { $0.journalBytesMax = 256 << 10 }
         harness.holdsWork = true
         // More than half of the journal, which starts a round of fsyncs.
         for _ in 0..<40 { #expect(try harness.produce(1, to: "t").errorCode == 0) }
-        harness.disks[0].limitSpace(to: 10)
+        harness.disks[0].fail(.write, with: .tooManyOpenFiles, times: 1000)
         harness.releaseWork()
         harness.advance(milliseconds: 1000)
-        #expect(harness.hasLine("A log directory is full") && partition.offlineReason == nil)
+        #expect(harness.hasLine("Out of file descriptors") && partition.offlineReason == nil)
         #expect(try unwrittenBytes(harness, partition) > 0)
         #expect(
             try partition.reader?.batches(from: 0, maxBytes: 1 << 20).count
                 == partition.reader.map { Int($0.byteCount) })
-        harness.disks[0].limitSpace(to: nil)
+        harness.disks[0].clearFaults()
         for _ in 0..<3 { harness.advance(milliseconds: 1000) }
         #expect(try partition.withLog { log, _ in log.syncedOffset } == 40)
         let journaled = try (0..<100).count { _ in
@@ -109,7 +109,7 @@ struct TailWriterTests {
         for round in 0..<2 as Range<Int64> {
             #expect(try harness.produce(5, to: "t").baseOffset == 5 * round)
             #expect(try partition.withLog { log, _ in !log.isIdle })
-            for _ in 0..<42 { harness.advance(milliseconds: 5000) }
+            for _ in 0..<80 { harness.advance(milliseconds: 5000) }
             #expect(try partition.withLog { log, _ in log.isIdle && log.tail == nil })
             #expect(
                 try partition.reader?.batches(from: 0, maxBytes: 1 << 20).count

@@ -18,6 +18,7 @@ struct UnreadableSegmentTests {
         let control = harness.control
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
         _ = try harness.produce(3, to: "t")
+        harness.advance(milliseconds: 1000)
         let partition = try #require(control.loop.upkeep.partition(key))
         var change = PartitionChange(partitionEpoch: 1)
         (change.replicas, change.directories, change.isr) = (
@@ -35,6 +36,7 @@ struct UnreadableSegmentTests {
         let harness = try BrokerHarness()
         try harness.createTopic("t")
         _ = try harness.produce(3, to: "t")
+        harness.advance(milliseconds: 1000)
         let reader = try #require(harness.broker.topology.current().topic(named: "t")?.partition(0)?.reader)
         let slice = try #require(try reader.read(from: 0, maxBytes: 1, bound: 3, minOneBatch: true))
         try harness.disks[0].truncate(slice.file.id, to: 70)

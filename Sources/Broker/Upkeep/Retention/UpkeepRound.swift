@@ -92,7 +92,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         if duties.contains(.retention) { applyRetention(to: partition) }
         if duties.contains(.checkpoint) {
             // It is idle if nothing was appended since the last checkpoint.
-            try? partition.storage.closeIfIdle()
+            _ = attempt(try partition.storage.closeIfIdle())
             requestSync(of: partition, checkpoint: true)
             partition.noteChange()  // Looked at once more: it may be behind still.
         }

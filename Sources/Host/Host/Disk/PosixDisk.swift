@@ -118,10 +118,9 @@ package final class PosixDisk: Disk {
         }
     }
 
-    package func reserve(_ file: FileID, upTo size: Int64) {
-        try? withDescriptor(file, "reserve") { descriptor throws(DiskError) in
-            _ = nt_fallocate_keep_size(descriptor, 0, size)
-        }
+    @discardableResult
+    package func reserve(_ file: FileID, upTo size: Int64) -> Bool {
+        (try? withDescriptor(file, "reserve") { descriptor throws(DiskError) in nt_fallocate_keep_size(descriptor, 0, size) }) == 0
     }
 
     // MARK: - Durability

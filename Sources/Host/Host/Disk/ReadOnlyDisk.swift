@@ -69,7 +69,7 @@ package final class ReadOnlyDisk: Disk {
         throw refusal
     }
     package func truncate(_ file: FileID, to size: Int64) throws(DiskError) { throw refusal }
-    package func reserve(_ file: FileID, upTo size: Int64) {}
+    package func reserve(_ file: FileID, upTo size: Int64) -> Bool { false }
     package func sync(_ target: SyncTarget) throws(DiskError) { throw refusal }
     package func syncAll() throws(DiskError) { throw refusal }
     package func space() throws(DiskError) -> DiskSpace { throw refusal }
