@@ -195,6 +195,10 @@ package final class Journal: Sendable {
         let more = entries.reduce(0) { $0 + JournalFormat.byteCount(of: $1.entry) }
         nonisolated(unsafe) var space = UnsafeMutableRawBufferPointer(start: nil, count: 0)
         let reserved = update { state -> (buffer: JournalBuffer, number: UInt64)? in
+            // A burst can exceed one write, and a refusal would cost an fsync for each of its partitions.
+            if state.filling.count + more > settings.writeBytesMax, !state.filling.isEmpty, state.underWay.count < JournalFormat.writesAtOnce {
+                state.seal()
+            }
             let total = state.filling.count + more
             guard total <= settings.writeBytesMax, state.ring.place(for: JournalFormat.roundedUp(total)) != nil else { return nil }
             space = state.filling.reserve(more)

@@ -81,8 +81,8 @@ final class FetchSet {
     var isEmpty: Bool { slots.isEmpty }
 
     subscript(slot: Int) -> Entry {
-        get { entries[slot]! }
-        set { entries[slot] = newValue }
+        _read { yield entries[slot]! }
+        _modify { yield &entries[slot]! }
     }
 
     /// Whether that can be told of a partition: a follower does not say twice from where on it wants records.
