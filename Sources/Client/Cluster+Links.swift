@@ -116,6 +116,7 @@ extension Cluster {
 
     /// Opens a link wherever calls wait for one and the backoff is over.
     mutating func connectWhereWanted(at now: Instant) {
+        guard peers.values.contains(where: { $0.link == nil && !$0.queue.isEmpty }) else { return }
         for (target, peer) in peers.sorted(by: { order($0.key) < order($1.key) })
         where peer.link == nil && !peer.queue.isEmpty && (peer.retryAt ?? now) <= now {
             guard let endpoint = endpoint(of: target) else {
@@ -154,6 +155,8 @@ extension Cluster {
 
     /// Breaks links that answer nothing in time, and fails what waited too long for a link.
     mutating func expire(at now: Instant) {
+        let mayBeLate = links.values.contains { $0.state == .connecting || $0.deadline ?? .distantFuture <= now }
+        guard mayBeLate || peers.values.contains(where: { !$0.queue.isEmpty }) else { return }
         for id in links.keys.sorted() {
             let link = links[id]!
             let isOpeningLate =

@@ -5,8 +5,10 @@ extension Producer {
     mutating func answered(_ token: Int, _ answers: [Answer], _ effects: inout [Effect], at now: Instant) {
         guard let request = close(token) else { return }
         var refresh = false
+        var positions: [TopicPartition: Int] = [:]
+        for position in answers.indices.reversed() { positions[answers[position].place] = position }
         for (index, serial) in request.batches {
-            guard let answer = answers.first(where: { $0.place == lanes[index].place }) else {
+            guard let answer = positions[lanes[index].place].map({ answers[$0] }) else {
                 settle(index, serial, .malformed("no result for \(lanes[index].place)"), &effects, at: now)
                 continue
             }
@@ -125,6 +127,7 @@ extension Producer {
     /// Gives up what is older than the delivery timeout and not in flight; what is in flight ends by its request.
     mutating func expire(_ effects: inout [Effect], view: ClusterView, at now: Instant) {
         for index in activeLanes {
+            guard let oldest = lanes[index].oldestSealedAt, oldest.adding(milliseconds: settings.deliveryTimeoutMs) <= now else { continue }
             let late = lanes[index].sealed.prefix {
                 $0.createdAt.adding(milliseconds: settings.deliveryTimeoutMs) <= now
             }

@@ -46,7 +46,6 @@ extension Producer {
         var bytes = 0
         for index in candidates {
             if lingerEnd(of: index) <= now { seal(index) }
-            // No copy of the lane is kept: it would make `takeFirst` copy all that waits there.
             guard maySend(index, behind: bytes, at: now) else { continue }
             let place = lanes[index].place
             let batch = takeFirst(index)
@@ -132,8 +131,8 @@ extension Producer {
         var due = Instant.distantFuture
         for index in activeLanes {
             due = min(due, lingerEnd(of: index))
-            if let first = lanes[index].sealed.first {
-                due = min(due, first.createdAt.adding(milliseconds: settings.deliveryTimeoutMs))
+            if let createdAt = lanes[index].oldestSealedAt {
+                due = min(due, createdAt.adding(milliseconds: settings.deliveryTimeoutMs))
                 if let at = lanes[index].notBefore, at > now { due = min(due, at) }
             }
         }

@@ -5,7 +5,8 @@ package import Vocabulary
 /// with idempotence (the default) nothing is lost, doubled or reordered as long as the delivery timeout lasts.
 ///
 /// It knows no connection: what it wants sent are effects, answers come back as events. Source: KIP-98, KIP-91.
-package struct Producer: Sendable {
+/// Not to be copied, since copies would share their lanes.
+package struct Producer {
     package struct Settings: Sendable {
         /// -1 (all), 1 or 0.
         package var acks: Int16 = -1
@@ -122,7 +123,7 @@ package struct Producer: Sendable {
         let index = lane(of: TopicPartition(topic: name, partition: number))
         if lanes[index].isEmpty { activeLanes.append(index) }
         // One that does not fit closes the batch before it; one too large for any batch goes alone.
-        if let open = lanes[index].open, open.builder.sizeInBytes + bytes > settings.batchBytes {
+        if let size = lanes[index].open?.builder.sizeInBytes, size + bytes > settings.batchBytes {
             seal(index)
         }
         let settings = settings
@@ -141,8 +142,8 @@ package struct Producer: Sendable {
 
     /// The buffer counts what a batch really takes once it is compressed.
     mutating func seal(_ index: Int) {
-        guard let open = lanes[index].open else { return }
-        bufferedBytes -= open.builder.sizeInBytes
+        guard let size = lanes[index].open?.builder.sizeInBytes else { return }
+        bufferedBytes -= size
         lanes[index].seal()
         bufferedBytes += lanes[index].sealed.last!.bytes.count
     }

@@ -3,7 +3,7 @@ package import Vocabulary
 import Wire
 
 /// A whole producing client: the `Producer` and its `Cluster`, as one machine over links.
-package struct ProducerClient: ClientMachine, Sendable {
+package struct ProducerClient: ClientMachine {
     package private(set) var cluster: Cluster
     package private(set) var producer: Producer
     private var reports: [Producer.Report] = []

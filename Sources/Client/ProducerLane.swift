@@ -4,7 +4,8 @@ import Vocabulary
 /// What waits to be sent to one partition, oldest first: batches in flight, batches sealed, one batch open.
 ///
 /// A batch that must be sent again goes back to its place by `serial`, so the order of records never changes.
-struct ProducerLane: Sendable {
+/// A class, because each step reads every lane, and copying them took a third of a producer's CPU time.
+final class ProducerLane {
     struct Batch: Sendable {
         /// The number of records before this batch, which leaves serials for the parts of a split batch.
         let serial: Int
@@ -44,8 +45,10 @@ struct ProducerLane: Sendable {
 
     var isEmpty: Bool { open == nil && sealed.isEmpty && inFlight.isEmpty }
 
+    var oldestSealedAt: Instant? { sealed.isEmpty ? nil : sealed[0].createdAt }
+
     /// - Returns: how many bytes more are held.
-    mutating func append(_ record: RecordToSend, id: Int, make: () -> BatchBuilder, at now: Instant) -> Int {
+    func append(_ record: RecordToSend, id: Int, make: () -> BatchBuilder, at now: Instant) -> Int {
         let before = open?.builder.sizeInBytes ?? 0
         if open == nil { open = Open(builder: make(), openedAt: now) }
         open!.builder.append(
@@ -55,9 +58,8 @@ struct ProducerLane: Sendable {
         return open!.builder.sizeInBytes - before
     }
 
-    mutating func seal() {
-        guard var closing = open else { return }
-        open = nil
+    func seal() {
+        guard var closing = open.take() else { return }
         sealed.append(
             Batch(
                 serial: nextSerial, bytes: closing.builder.finish(baseOffset: 0), ids: closing.ids,
@@ -66,7 +68,7 @@ struct ProducerLane: Sendable {
     }
 
     /// Back into the queue, at its old place.
-    mutating func requeue(_ batch: Batch) {
+    func requeue(_ batch: Batch) {
         let index = sealed.firstIndex { $0.serial > batch.serial } ?? sealed.endIndex
         sealed.insert(batch, at: index)
     }

@@ -70,7 +70,10 @@ package final class ClientLoad: ProducingLoad {
     package func stop(at now: Instant) { stoppedAt = now }
 
     package func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
-        unsent += proceed(client.step(event, at: now), at: now)
+        // A wake-up that only sends the next request needs no step.
+        var isSendingOnly = false
+        if case .woke = event { isSendingOnly = unsent.count { if case .send = $0 { true } else { false } } > 1 }
+        if isSendingOnly { collect(at: now) } else { unsent += proceed(client.step(event, at: now), at: now) }
         var next: [LinkEffect] = []
         while let effect = unsent.first {
             unsent.removeFirst()
