@@ -128,7 +128,7 @@ def measure_latency(sides: list[Side], rounds: int, report: Report) -> None:
     with ExitStack() as stack:
         topics = {side.name: stack.enter_context(side.topic(6)) for side in sides}
         for side in rotated(sides, rounds):
-            figures = side.produce(topics[side.name], 12_500, "--throughput 5000 --warmup-records 2500")
+            figures = side.produce(topics[side.name], 52_500, "--throughput 5000 --warmup-records 2500")
             report.add("p99 at 5,000 records/s, ms", side.name, figures["p99"])
 
 
@@ -178,7 +178,7 @@ def main() -> None:
     parser.add_argument("--old", type=Path, help="another needletail binary to compare with")
     parser.add_argument("--brokers", type=int, nargs="+", default=[1, 3], choices=[1, 3])
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=2, help="length of a run at the maximum rate")
+    parser.add_argument("--seconds", type=float, default=10, help="length of a run at the maximum rate")
     parser.add_argument("--warm-up", type=float, default=25, help="seconds of load per Kafka broker before measuring")
     parser.add_argument("--touch", type=int, default=0, metavar="GIB", help="use up to this much memory before a run")
     parser.add_argument("--directory", help="where the brokers keep their data; default: the temporary directory")

@@ -128,8 +128,6 @@ package final class Node: Sendable {
                 "cpus": "\(HostResources.current.cpus)", "memory.bytes": "\(HostResources.current.memoryBytes)",
                 "start.ms": "\(milliseconds)",
             ])
-        // Opening many logs leaves kilobytes of freed memory for each.
-        nt_release_freed_memory()
         return true
     }
 
