@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from broker import eventually
+from broker import eventually, needletail
 from clients import ALL, create_topic
 from segments import segment_files
 
@@ -41,6 +41,8 @@ def test_records_in_the_tail_are_read_and_survive_a_restart(make_broker, topic, 
         unwritten += not is_in_segment(broker, topic, values[-1])
     assert unwritten >= 3 and read(broker, topic, "kcat") == values
     getattr(broker, end)()
+    dump = needletail("log", "dump", str(broker.partition_directory(topic)))
+    assert ("only in the journal" in dump.stderr) == (end == "kill")
     assert read(broker.start(), topic) == values
 
 
@@ -65,8 +67,11 @@ def test_an_idle_log_releases_its_descriptors_and_blocks(make_broker, topic):
         except FileNotFoundError:
             return False
 
-    for count in (10, 11):
+    for count in (10, 11, 12):
         values += write(broker, topic, count)
+        if count == 12:
+            broker.kill()
+            broker.start()
         eventually(is_closed, 30, what="a closed log")
         facts = segment_files(directory)[-1].stat()
         assert facts.st_blocks * 512 < facts.st_size + 16384

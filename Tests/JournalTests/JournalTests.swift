@@ -241,3 +241,11 @@ struct JournalTests {
         #expect(try bench.read().offsets == [5, 6, 7])
     }
 }
+
+@Test func `a burst that exceeds one write takes as many as may be in flight`() throws {
+    let bench = try Bench()
+    try bench.grow()
+    #expect((0..<6).map { bench.append($0, bytes: 20_000) } == [1, 2, 3, 4, 5, nil])
+    try bench.write()
+    #expect(try bench.read().offsets == [0, 1, 2, 3, 4])
+}

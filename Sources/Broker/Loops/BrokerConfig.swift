@@ -51,7 +51,7 @@ package struct BrokerConfig: Sendable {
     /// `log.journal.max.bytes`: of each log directory's; 0: none is kept.
     package var journalBytesMax: Int64 = 256 << 20
     /// `log.tail.max.bytes`.
-    package var tailBytesMax: Int = 32 << 20
+    package var tailBytesMax: Int = 16 << 20
     /// `log.tail.write.interval.ms`.
     package var tailWriteIntervalMs: Int64 = 1000
     /// Nil: every request is allowed.

@@ -1,3 +1,4 @@
+import CommitLog
 import Loops
 import Partitions
 import Vocabulary
@@ -87,6 +88,7 @@ package final class ControlServices {
         (counters.logBytes, counters.segments, counters.logVisits) = (
             upkeep.logBytes, upkeep.segments, upkeep.visits
         )
+        counters.tailBytes = loop.directories.first?.disk.tails.budget.usedBytes ?? 0
         counters.metadataOffset = loop.imageOffset.value
         (counters.health, counters.changes) = (health.measure(), health.changes)
         counters.compactionBlocked = cleaner.blockedCount

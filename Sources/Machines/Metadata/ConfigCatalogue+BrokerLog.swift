@@ -39,14 +39,14 @@ extension ConfigCatalogue {
                 journal and fsyncs each partition instead. Needletail only.
                 """)
         add(
-            "log.tail.max.bytes", .long, "33554432", .atLeast(0), .low,
+            "log.tail.max.bytes", .long, "16777216", .atLeast(0), .low,
             does: """
                 Memory for journaled records that are not in their segments yet, at most a sixteenth of \
                 the broker's memory. 0 writes each append at once. Needletail only.
                 """)
         add(
             "log.tail.write.interval.ms", .int, "1000", .atLeast(1000), .low,
-            does: "How often journaled records are written from memory to their segments. Needletail only.")
+            does: "How often journaled records are written from memory to their segments. Until then they depend on the journal. Needletail only.")
         add(
             "log.dir.min.free.bytes", .long, "268435456", .atLeast(0), .high,
             does: """

@@ -81,6 +81,7 @@ extension Log {
                 log.store.syncs.add(try disk.open(directory + "/" + LogPaths.metadata, .existing), closing: true)
             }
             log.publish()
+            log.markRecovered()
             return (log, recovery.report)
         } catch let error as DiskError {
             throw .disk(error)

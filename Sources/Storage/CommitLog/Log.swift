@@ -22,6 +22,7 @@ package final class Log: @unchecked Sendable {
     var compaction: CompactionState = CompactionState()
     /// Nil while the log is idle.
     private(set) var writer: SegmentWriter?
+    package private(set) var isIdle: Bool = true
 
     init(
         disk: any Disk, checkpoints: Checkpoints?, topicPartition: TopicPartition, topicID: TopicID,
@@ -63,12 +64,13 @@ package final class Log: @unchecked Sendable {
 
     // MARK: - Idle logs
 
-    package var isIdle: Bool { writer == nil }
+    /// Recovery has opened the files, and a crash may have left blocks reserved.
+    func markRecovered() { isIdle = sizeBytes == 0 }
 
     func openWriter() -> SegmentWriter {
         if let writer { return writer }
         let new = SegmentWriter(partition: topicPartition, topicID: topicID)
-        writer = new
+        (writer, isIdle) = (new, false)
         return new
     }
 
@@ -77,7 +79,7 @@ package final class Log: @unchecked Sendable {
     package func closeIfIdle() throws(DiskError) {
         guard !isIdle, recoveryPoint == endOffset, store.syncs.pending.isEmpty else { return }
         if !config.preallocate { try active.releaseReservation(disk) }
-        writer = nil
+        (writer, isIdle) = (nil, true)
         sequencer.releaseBuffers()
         active.releaseMemory()
         for segment in store.segments { for file in segment.files { disk.releaseDescriptor(of: file) } }

@@ -10,8 +10,8 @@ package final class TailBudget: Sendable {
 
     package var usedBytes: Int { used.load(ordering: .relaxed) }
 
-    /// The disk space that a new tail reserves: its share among a thousand partitions.
-    var reservationBytesMin: Int64 { Int64(min(bytesMax / 1024, 32 << 10)) }
+    /// The disk space that a new tail reserves. A small budget needs less.
+    var reservationBytesMin: Int64 { Int64(min(bytesMax / 512, 32 << 10)) }
 
     /// Whether more than half is in use. True only once until `pressureHandled`.
     package func takePressure() -> Bool {

@@ -37,6 +37,10 @@ struct LogDump: ParsableCommand {
         let report = DumpReport(printsRecords: records, printsEntries: entries, isQuiet: quiet)
         let dump = Dump(path: path, report: report)
         guard dump.run() else { throw Failure.failed("cannot read \(path): \(describe(errno))") }
+        let directory = path.hasSuffix(".log") ? String(path.dropLast(path.split(separator: "/").last?.count ?? 0)) + "." : path
+        if !quiet, !path.contains("__cluster_metadata"), ["", "/.."].contains(where: { access("\(directory)\($0)/journal.properties", F_OK) == 0 }) {
+            writeLine("note: the broker is running or has crashed, so the newest records may be only in the journal", to: STDERR_FILENO)
+        }
         if report.problems > 0 { throw ExitCode.failure }
         if dump.files == 0 { throw Failure.failed("no segment, index, snapshot or checkpoint found at \(path)") }
     }
