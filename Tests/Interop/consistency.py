@@ -256,7 +256,11 @@ class Run:
         model = self.models[topic]
         self._draw.choice(self._idempotent).write([(topic, b"k%d" % n, b"v" * 50) for n in range(12)])
         offset = max(model.deleted_before, model.end - self._draw.choice([0, 3, 5, 9, 40, 100]))
-        batches = stored_batches(self._cluster.running[0], topic)
+        batches, deadline = stored_batches(self._cluster.running[0], topic), time.monotonic() + 2
+        # Segments are written up to a second after the journal.
+        while not any(batch.next_offset >= offset for batch in batches) and time.monotonic() < deadline:
+            time.sleep(0.1)
+            batches = stored_batches(self._cluster.running[0], topic)
         self._log(f"delete records of {topic} before {offset}")
         admin = AdminClient(self._cluster.client_config())
 

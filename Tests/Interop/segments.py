@@ -4,6 +4,8 @@ import struct
 from dataclasses import dataclass
 from pathlib import Path
 
+from broker import eventually
+
 CODEC_NAMES = ["none", "gzip", "snappy", "lz4", "zstd"]
 
 
@@ -55,3 +57,9 @@ def segment_files(directory: Path) -> list[Path]:
 
 def partition_batches(directory: Path) -> list[Batch]:
     return [batch for file in segment_files(directory) for batch in batches(file)]
+
+
+def written_batches(directory: Path, end: int) -> list[Batch]:
+    """Waits until the files reach that offset. A running broker writes them up to a second after the journal."""
+    eventually(lambda: any(batch.next_offset >= end for batch in partition_batches(directory)), 20, what=f"offset {end}")
+    return partition_batches(directory)

@@ -15,7 +15,7 @@ import isolated_reader
 from broker import eventually
 from clients import create_topic
 from isolated_reader import Record
-from segments import partition_batches, segment_files
+from segments import segment_files, written_batches
 from test_forwarding import behind_a_balancer, brokers
 from wire import PRODUCE, Connection, produce_body, string
 
@@ -116,7 +116,7 @@ def rejected():
 
 
 def check_stored(broker, topic, count):
-    headers = partition_batches(broker.partition_directory(topic))
+    headers = written_batches(broker.partition_directory(topic), 2 * count)
     assert {(header.max_timestamp, header.attributes & ~0x17) for header in headers} == {(NOW + 1, 0)}
     expected = [Record(n, NOW + n % 2, b"k", VALUES[n % 2], [("é", None)]) for n in range(2 * count)]
     for client in isolated_reader.CLIENTS:

@@ -21,6 +21,7 @@ from clients import confluent_consumer, confluent_producer
 from coordination import client
 from ensemble import four_letters
 from ports import free_port
+from segments import written_batches
 
 ODD = 'a\r\nb \x1b[31m\x7f\x9b\u202e\u2028"\u0301\\n'
 SHOWN = r'a\r\nb \x1b[31m\x7f\u009b\u202e\u2028"' + "\u0301" + r"\\n"
@@ -191,6 +192,7 @@ def test_payloads_are_exact_in_a_pipe_and_escaped_on_a_terminal(server, cli):
 
 
 def test_log_dump_prints_keys_as_json_strings(server):
+    written_batches(server.partition_directory("K"), 1)
     dump = run("log", "dump", "--records", server.partition_directory("K"))
     assert [json.JSONDecoder().raw_decode(line.split(" key ")[1])[0] for line in dump if " key " in line] == [ODD]
 

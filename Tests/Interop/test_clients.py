@@ -10,7 +10,7 @@ import kafka
 import pytest
 
 from clients import ALL, CODECS, RECENT, Record, confluent_consumer, confluent_producer, create_topic
-from segments import partition_batches
+from segments import written_batches
 from wire import Connection
 
 WRITERS = list(ALL)
@@ -63,7 +63,8 @@ def test_every_client_reads_every_codec_of(broker, topic, writer, idempotent):
         offsets = client.produce(broker.bootstrap, topic, partition, written[partition], codec, idempotent)
         if offsets is not None:
             assert offsets == list(range(len(written[partition])))
-        stored = partition_batches(broker.partition_directory(topic, partition))
+    for partition, codec in enumerate(CODECS):
+        stored = written_batches(broker.partition_directory(topic, partition), len(written[partition]))
         # Clients send a batch uncompressed if compression would enlarge it, and timing decides where batches split.
         wanted = sent(broker, writer, codec)
         assert {b.codec for b in stored} in ({wanted}, {wanted, "none"}), "the producer's codec is kept"
@@ -180,7 +181,8 @@ def test_topic_compression_wins_over_the_producers(broker, topic, stored):
     for partition, codec in enumerate(CODECS):
         records = [Record(b"value %d " % i * 30, b"key %d" % i, (("h", b"x"),), START + i) for i in range(50)]
         ALL["confluent-kafka"].produce(broker.bootstrap, topic, partition, records, codec, idempotent=codec == "lz4")
-        on_disk = {b.codec for b in partition_batches(broker.partition_directory(topic, partition))}
+    for partition in range(len(CODECS)):
+        on_disk = {b.codec for b in written_batches(broker.partition_directory(topic, partition), 50)}
         assert on_disk == {stored.replace("uncompressed", "none")}
         read = ALL["kafka-python"].consume(broker.bootstrap, topic, partition)
         assert read == records and [r.offset for r in read] == list(range(50))

@@ -98,6 +98,7 @@ def test_on_overlayfs_only_cold_data_goes_to_the_page_pool(make_broker, tmp_path
         return switches() > before
 
     [segment] = (tmp_path / "upper/data/t-0").glob("*.log")
+    eventually(lambda: segment.stat().st_size > len(records), what="a written segment")
     with open(segment, "rb") as file:
         os.fsync(file.fileno())
         # The pool also starts write-back, and the kernel may evict pages at any time.

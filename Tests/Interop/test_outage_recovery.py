@@ -5,7 +5,7 @@ import time
 
 from broker import eventually, needletail
 from cluster import SHORT_WAITS, logged
-from segments import segment_files
+from segments import segment_files, written_batches
 
 RECORDS = {0: [b"record"] * 20}
 
@@ -69,6 +69,7 @@ def test_a_corrupt_compacted_leader_hands_over_and_is_copied_again(new_cluster):
     cluster.write("t", RECORDS)
     cluster.tool("topic", "alter", "t", "--config", "cleanup.policy=compact")
     time.sleep(0.5)  # The broker that responded need not be the leader.
+    written_batches(leader.log_dirs[0] / "t-0", len(RECORDS[0]))
     with segment_files(leader.log_dirs[0] / "t-0")[0].open("r+b") as segment:
         segment.seek(segment.read().index(b"record"))
         segment.write(b"R")

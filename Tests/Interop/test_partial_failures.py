@@ -114,7 +114,10 @@ def test_a_waiter_on_a_broker_with_a_hung_fsync_gets_a_released_lock(cluster):
             cluster.heal()
 
 
-def test_a_leader_whose_loops_are_blocked_loses_its_producer(cluster):
+def test_a_leader_whose_loops_are_blocked_loses_its_producer(unstarted):
+    for server in unstarted.servers:
+        server.properties["log.tail.max.bytes"] = 0  # So that the loops write the segments.
+    cluster = unstarted.start()
     controller, victim, other = cluster.roles()
     create_topic(cluster, [victim, other, controller])
     with RecordWriter(cluster, "t") as writer:
@@ -143,7 +146,7 @@ def test_one_blocked_loop_keeps_no_consumer_on_the_other(cluster, blocked):
         assert not is_sent_away()
         cluster.hang_writes(victim)
         try:
-            writer.send(frame(PRODUCE, 7, produce_body("t", 0, batch([b"blocks its loop"]))))
+            writer.send(frame(PRODUCE, 7, produce_body("t", 0, batch([b"blocks its loop"]), acks=1)))
             eventually(is_sent_away, RECOVERY_SECONDS, 0.2, "an error or a closed connection")
         finally:
             cluster.heal()

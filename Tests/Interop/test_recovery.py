@@ -10,7 +10,7 @@ import pytest
 
 from broker import BrokerDied, eventually, needletail
 from clients import ALL, RECENT, Record, create_topic
-from segments import batches, partition_batches, segment_files
+from segments import batches, partition_batches, segment_files, written_batches
 from wire import Connection, batch
 
 RECORDS = 6000
@@ -88,6 +88,7 @@ LOSSES = {
 @pytest.mark.parametrize("loss", LOSSES)
 def test_what_the_files_lost_comes_back(journaled, loss):
     broker, topic, records, directory = journaled
+    written_batches(directory, RECORDS)
     broker.kill()
     LOSSES[loss](directory)
     broker.start()

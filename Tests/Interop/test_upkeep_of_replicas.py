@@ -64,11 +64,12 @@ def test_what_rots_is_put_back_from_another_replica(make_cluster):
     eventually(lambda: is_whole(cluster), 20, what="all replicas in sync")
     for server in cluster.servers:  # One after the other: nobody has all of them whole.
         file = next(server.log_dirs[0].glob("numbers-0/*.log"))
+        eventually(lambda: file.stat().st_size > 8000, what="written batches")
         sound = file.read_bytes()
         with open(file, "r+b") as log:
             log.seek(100 + 1000 * server.number)
             log.write(b"rotten")
-        eventually(lambda: file.read_bytes() == sound, 20, what="the batch is whole again")
+        eventually(lambda: file.read_bytes().startswith(sound), 20, what="the batch is whole again")
         assert "Found a corrupt batch" in server.log()
     load.check()
 
