@@ -110,7 +110,8 @@ def main() -> None:
         for name in [*clusters] * options.rounds:
             os.sync()
             probe = pool.apply_async(probe_disk, (root / "probe", options.seconds))
-            for column, value in (produce(clusters[name], options.seconds) | {"bare fsync p99 ms": probe.get()}).items():
+            figures = produce(clusters[name], options.seconds) | {"bare fsync p99 ms": probe.get()}
+            for column, value in figures.items():
                 rows[name][column].append(value)
     print("| variant | " + " | ".join(rows[GROWN]) + " |\n| --- |" + " ---: |" * len(rows[GROWN]))
     for name, row in rows.items():

@@ -28,12 +28,14 @@ package struct LogRepair {
     /// - Returns: false if the batch does not belong there, or the segment is gone.
     @_optimize(none)
     package func replace(_ damage: Damage, with bytes: [UInt8]) throws(LogError) -> Bool {
-        guard let header = try? BatchHeader(bytes.span.bytes, at: 0), header.baseOffset == damage.offset.value,
+        guard let header = try? BatchHeader(bytes.span.bytes, at: 0),
+            header.baseOffset == damage.offset.value,
             header.sizeInBytes <= bytes.count
         else { return false }
         let batch = Array(bytes[..<header.sizeInBytes])
         guard batch.withUnsafeBytes({ batchChecksumHolds($0, header: header) }),
-            let segment = segments.first(where: { $0.path == damage.path }), damage.position + Int64(batch.count) <= segment.size
+            let segment = segments.first(where: { $0.path == damage.path }),
+            damage.position + Int64(batch.count) <= segment.size
         else { return false }
         do throws(DiskError) {
             let place = damage.position..<damage.position + Int64(batch.count)
@@ -53,7 +55,9 @@ package struct LogRepair {
     }
 
     /// Whether the segment ends at `position`, or continues there with a later batch.
-    private func isFollowed(_ batch: BatchHeader, at position: Int64, in segment: Segment) throws(DiskError) -> Bool {
+    private func isFollowed(_ batch: BatchHeader, at position: Int64, in segment: Segment) throws(DiskError)
+        -> Bool
+    {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         switch try scanner.header(at: position) {
         case .end: return true
@@ -63,7 +67,9 @@ package struct LogRepair {
     }
 
     /// Whether the batch can be written without harming an intact one. After compaction its size can differ between replicas.
-    private func fits(_ batch: BatchHeader, at place: Range<Int64>, in segment: Segment) throws(DiskError) -> Bool {
+    private func fits(_ batch: BatchHeader, at place: Range<Int64>, in segment: Segment) throws(DiskError)
+        -> Bool
+    {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
         let segmentEnd = segments.endOffset(of: segment).value
         guard batch.baseOffset < batch.nextOffset, batch.nextOffset < segmentEnd else { return false }
@@ -83,7 +89,8 @@ package struct LogRepair {
     ) throws(DiskError) -> Offset {
         var end = damage.offset
         for base in try segmentBases(disk, topicPartition).reversed() {
-            let segment = try Segment.open(disk, topicPartition.description, base, hasAborted: false, now: now)
+            let segment = try Segment.open(
+                disk, topicPartition.description, base, hasAborted: false, now: now)
             defer { segment.close(disk) }
             if segment.path == damage.path {
                 return max(end, try segment.endMax(disk, behind: damage.position, expected: damage.offset))

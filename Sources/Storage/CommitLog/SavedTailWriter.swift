@@ -28,7 +28,9 @@ package struct SavedTailWriter {
             parts[0].baseOffset = place.map { Offset($0.baseOffset) } ?? offset
         }
         var savedAt = now.milliseconds
-        while disk.exists(SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)) { savedAt += 1 }
+        while disk.exists(SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)) {
+            savedAt += 1
+        }
         let name = SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)
         // Under this name, the next start removes what a crash leaves of the copy.
         let temporary = name + LogDirectory.deletedSuffix
@@ -43,7 +45,8 @@ package struct SavedTailWriter {
                 let path = LogPaths.file(temporary, part.baseOffset, ".log")
                 try copy(part.segment, from: part.position, to: path)
             }
-            let origin = SavedTailOrigin(partition: log.topicPartition, topicID: log.topicID, byteCount: byteCount)
+            let origin = SavedTailOrigin(
+                partition: log.topicPartition, topicID: log.topicID, byteCount: byteCount)
             try write(origin, into: temporary)
             if mayBeAcknowledged {
                 try MarkerFile(name: SavedTails.unresolvedMarker, in: temporary).set(on: disk)
