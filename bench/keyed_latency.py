@@ -52,7 +52,7 @@ def probe_disk(path: Path, seconds: float) -> float:
     return percentile_ms(latencies, 99)
 
 
-def produce(cluster: Cluster, seconds: float) -> dict[str, float]:
+def produce(cluster: Cluster, seconds: float, rate: int) -> dict[str, float]:
     producers = [Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
                  for _ in range(PRODUCERS)]
     value, latencies = os.urandom(1024), list[float]()
@@ -60,10 +60,10 @@ def produce(cluster: Cluster, seconds: float) -> dict[str, float]:
         producer.produce("keyed", value)
     if any(producer.flush(60) for producer in producers):
         raise SystemExit("the cluster does not acknowledge records")
-    count, cpu, start = int((WARMUP_SECONDS + seconds) * RATE), cluster.cpu_seconds(), time.monotonic()
+    count, cpu, start = int((WARMUP_SECONDS + seconds) * rate), cluster.cpu_seconds(), time.monotonic()
     sent = 0
     while len(latencies) < count:
-        while sent < count and (due := start + sent / RATE) <= time.monotonic():
+        while sent < count and (due := start + sent / rate) <= time.monotonic():
             def delivered(error: KafkaError | None, _: Message, due: float = due) -> None:
                 if error:
                     raise SystemExit(f"a record was not delivered: {error}")
@@ -74,7 +74,7 @@ def produce(cluster: Cluster, seconds: float) -> dict[str, float]:
         for producer in producers:
             producer.poll(0)
         time.sleep(0.001)
-    measured = latencies[WARMUP_SECONDS * RATE:]
+    measured = latencies[WARMUP_SECONDS * rate:]
     return {"p50 ms": percentile_ms(measured, 50), "p99 ms": percentile_ms(measured, 99),
             "CPU µs/record": (cluster.cpu_seconds() - cpu) / count * 1e6}
 
@@ -93,6 +93,7 @@ def main() -> None:
     parser.add_argument("--needletail", type=Path, default=Path(".build-release/release/needletail"))
     parser.add_argument("--kafka", type=Path, help="the directory of a Kafka distribution")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rate", type=int, default=RATE, help="records per second")
     parser.add_argument("--seconds", type=float, default=10)
     parser.add_argument("--directory", help="where the brokers keep their data; default: the temporary directory")
     options = parser.parse_args()
@@ -110,7 +111,7 @@ def main() -> None:
         for name in [*clusters] * options.rounds:
             os.sync()
             probe = pool.apply_async(probe_disk, (root / "probe", options.seconds))
-            figures = produce(clusters[name], options.seconds) | {"bare fsync p99 ms": probe.get()}
+            figures = produce(clusters[name], options.seconds, options.rate) | {"bare fsync p99 ms": probe.get()}
             for column, value in figures.items():
                 rows[name][column].append(value)
     print("| variant | " + " | ".join(rows[GROWN]) + " |\n| --- |" + " ---: |" * len(rows[GROWN]))
