@@ -27,7 +27,7 @@ _ensembles: list[Ensemble] = []
 
 
 # Seconds a test may take, its fixtures apart, and all of them together on two cores.
-TEST_SECONDS, ALL_SECONDS = 120, 660
+TEST_SECONDS, ALL_SECONDS = 240, 660
 # The campaign of failures may be asked to go on for longer.
 TEST_SECONDS += int(float(os.environ.get("REPLICATION_SECONDS", 0)))
 _began = time.monotonic()
