@@ -28,6 +28,11 @@ class Bystander(threading.Thread):
         self.broker, self.ended, self.worst, self.rounds = broker, threading.Event(), 0.0, 0
         self.failure: BaseException | None = None
 
+    def start(self):
+        """Returns after the first round, which a slow disk can make longer than a whole test."""
+        super().start()
+        eventually(lambda: self.rounds > 0 or not self.is_alive(), what="the bystander's first round")
+
     def run(self):
         try:
             with Connection(self.broker.address, timeout=DELAY_MAX * 3) as link:
@@ -62,7 +67,6 @@ def hostile(target):
     bystander = Bystander(target)
     before = target.open_descriptors()
     bystander.start()
-    time.sleep(0.1)
     yield target
     time.sleep(0.1)
     bystander.ended.set()

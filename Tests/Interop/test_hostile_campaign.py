@@ -48,7 +48,6 @@ def watched(target):
     """The broker, and somebody who only wants to work."""
     bystander = Bystander(target)
     bystander.start()
-    time.sleep(0.1)
     yield target
     # Whatever the harm left to be done must not hold up anybody either.
     time.sleep(0.5)
