@@ -27,6 +27,13 @@ package struct OptionSetting {
         var all: [String: Setter] = [:]
         all["base"] = { $1 == "minimal" ? $0.minimize() : nil }
         all["faults"] = { $0.faults.choose(named: $1) ? () : nil }
+        all["closesLogs"] = { options, value in
+            guard value == "true" else { return nil }
+            options.properties["log.idle.close.min.replicas"] = "0"
+            options.properties["log.flush.offset.checkpoint.interval.ms"] = "15"
+            options.properties["replica.high.watermark.checkpoint.interval.ms"] = "15"
+            return ()
+        }
         all["voters"] = number(\.voters, min: 1)
         all["brokers"] = number(\.brokers, min: 1)
         all["separateControllers"] = plain(\.hasSeparateControllers)

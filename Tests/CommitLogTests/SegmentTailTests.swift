@@ -43,7 +43,7 @@ struct SegmentTailTests {
             case 2:
                 for each in [log, model] {
                     try each.syncAll(checkpoint: true)
-                    try each.closeIfIdle()
+                    try each.releaseIfIdle()
                 }
             case 3, 4:
                 disk.cutNextWrite(after: Int.random(in: 0..<500, using: &random))

@@ -56,6 +56,9 @@ package protocol Disk: AnyObject, Sendable {
     func space() throws(DiskError) -> DiskSpace
     /// A number that survives rename, reboot and chown, and differs for a copy of the file. Nil: unknown, or no such file.
     func fileIdentity(_ path: String) -> UInt64?
+    /// A number that changes when a file directly below `directory` is added, removed, replaced or written. Nil: unknown.
+    func fingerprint(ofDirectory directory: String) -> UInt64?
+
     /// Takes all permissions on a directory from users other than its owner and group, if the process may.
     func restrictAccess(_ directory: String)
 }
@@ -63,6 +66,7 @@ package protocol Disk: AnyObject, Sendable {
 extension Disk {
     package var isSyncAllReliable: Bool { true }
     package func fileIdentity(_ path: String) -> UInt64? { nil }
+    package func fingerprint(ofDirectory directory: String) -> UInt64? { nil }
     package func releaseDescriptor(of file: FileID) {}
     package func restrictAccess(_ directory: String) {}
 }

@@ -97,7 +97,8 @@ package struct BrokerStart: Sendable {
                     OpenedDirectory(
                         disk: BrokerDisk(
                             disk: disk, directoryID: directory.identity.directoryID, journal: journal,
-                            savedTails: directory.checkpoints.savedTails, tailBudget: tailBudget),
+                            savedTails: directory.checkpoints.savedTails, tailBudget: tailBudget,
+                            closedLogs: ClosedLogTable(disk: disk, checkpoints: directory.checkpoints)),
                         directory: directory, failure: nil, isMetadataOnly: isMetadataOnly))
             } catch {
                 if let error = fatal(error) { throw error }

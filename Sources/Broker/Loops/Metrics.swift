@@ -133,6 +133,7 @@ package struct ControlCounters: Sendable {
     /// Logs that the upkeep has visited: idle ones should not add to it.
     package var logVisits: UInt64 = 0
     package var tailBytes = 0
+    package var closedLogs = 0
     package var health = ClusterHealth()
     package var changes = PartitionChanges()
     /// The most records that a follower lacks of a partition which this broker leads.

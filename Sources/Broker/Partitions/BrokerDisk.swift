@@ -21,6 +21,9 @@ package final class BrokerDisk: Sendable {
     package let tails: UnwrittenTails
     /// Nil if the directory could not be opened.
     package let savedTails: SavedTails?
+    /// Nil if the directory could not be opened.
+    package let closedLogs: ClosedLogTable?
+    package let unopenable = UnopenableLogs()
     package let journalSyncs = JournalSyncTimes()
     package let fsyncs = FsyncActivity()
     /// Its leader replicas that have begun to wait for followers.
@@ -35,7 +38,11 @@ package final class BrokerDisk: Sendable {
     private let syncNanoseconds = Atomic<Int64>(0)
     private let syncsUnderWay = Atomic<Int64>(0)
 
-    package init(disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil, tailBudget: TailBudget? = nil) {
+    package init(
+        disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil, tailBudget: TailBudget? = nil,
+        closedLogs: ClosedLogTable? = nil
+    ) {
+        self.closedLogs = closedLogs
         tails = UnwrittenTails(budget: tailBudget ?? TailBudget(bytesMax: 0))
         self.savedTails = savedTails
         self.disk = disk

@@ -6,7 +6,8 @@ package struct LogStatus: Sendable {
     package let marks: LogMarks
     package let sizeBytes: Int64
     package let segments: Int
-    /// It has records after its recovery point, or may become idle.
+    package let isClosed: Bool
+    /// It has records after its recovery point, or may become idle or be closed.
     package let needsCheckpoint: Bool
     package let isUnsynced: Bool
     package let isUncommitted: Bool
@@ -16,14 +17,26 @@ package struct LogStatus: Sendable {
     package let openTransaction: Offset?
 
     /// - Parameter isDurable: the journal has whatever the files lack.
-    init(_ log: Log, highWatermark: Offset, isDurable: Bool, now: Timestamp) {
+    init(_ log: Log, highWatermark: Offset, isDurable: Bool, closesLogs: Bool, now: Timestamp) {
+        isClosed = false
         marks = LogMarks(log, highWatermark: highWatermark)
         (sizeBytes, segments) = (log.sizeBytes, log.segmentCount)
-        needsCheckpoint = log.recoveryPoint < log.endOffset || !log.isIdle
+        needsCheckpoint =
+            log.recoveryPoint < log.endOffset || !log.isIdle || closesLogs && ClosedLog.canClose(log)
         isUnsynced = !isDurable && log.syncedOffset < log.endOffset
         isUncommitted = highWatermark < log.endOffset
         (nextRetention, nextFileRemoval) = (log.nextRetention(now: now), log.nextFileRemoval)
         let stable = log.reader.lastStableOffset(highWatermark: highWatermark)
         openTransaction = stable < highWatermark ? stable : nil
+    }
+
+    init(_ log: ClosedLog, of partition: TopicPartition, highWatermark: Offset, now: Timestamp) {
+        marks = log.marks(highWatermark: highWatermark)
+        (sizeBytes, segments) = (log.summary.sizeBytes, Int(log.summary.segmentCount))
+        (isClosed, needsCheckpoint, isUnsynced) = (true, false, false)
+        isUncommitted = highWatermark < log.summary.endOffset
+        (nextRetention, nextFileRemoval, openTransaction) = (
+            log.nextRetention(of: partition, now: now), nil, nil
+        )
     }
 }

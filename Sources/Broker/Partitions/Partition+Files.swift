@@ -7,10 +7,12 @@ package import Vocabulary
 /// What is done with the log's files, under their lock.
 extension Partition {
     struct Files {
-        var log: Log?
+        /// At most one of these is set, and neither once the partition is offline.
+        var log: Log? { didSet { closed = nil } }
+        var closed: ClosedLog?
         var writeCaching: Bool
         /// A sync is under way; the next is asked for when it returns, for all that came in between.
-        fileprivate var isSyncing = false
+        fileprivate(set) var isSyncing = false
         /// A checkpoint was asked for meanwhile: the next sync is one.
         fileprivate var owesCheckpoint = false
         /// Bytes appended since the last sync was asked for.
@@ -22,7 +24,8 @@ extension Partition {
         /// The last append needs an fsync soon: the topic has no write caching, and the replica is not catching up.
         fileprivate var isReplicating = false
 
-        init(log: Log?, writeCaching: Bool) {
+        init(log: Log?, closed: ClosedLog? = nil, writeCaching: Bool) {
+            self.closed = closed
             self.log = log
             self.writeCaching = writeCaching
         }
@@ -35,7 +38,7 @@ extension Partition {
         fileprivate mutating func nextSync(
             of partition: Partition, loop: LoopID, isAwaited: Bool, checkpoint: Bool = false
         ) throws(DiskError) -> SyncRequest? {
-            if checkpoint { owesCheckpoint = true }
+            if checkpoint, log != nil { owesCheckpoint = true }
             guard let log, !isSyncing else { return nil }
             guard isAwaited || owesCheckpoint || unsyncedBytes >= Self.unsyncedBytesMax else { return nil }
             defer { owesCheckpoint = false }
@@ -106,6 +109,7 @@ extension Partition {
             let (refusal, epoch) = standing.withLock { ($0.refusalToWrite(id), $0.leaderEpoch) }
             if let refusal { return Appended(failure: refusal) }
             if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "the leader of \(id) has changed")) }
+            if let failure = storage.open(&files) { return Appended(failure: failure) }
             guard let log = files.log else { invariantFailed("the leader replica of \(id) has no log") }
             let before = LogEnd(log)
             let mayBuffer = awaits && !items.contains { $0.skipsCommit }
@@ -301,6 +305,7 @@ extension Partition {
     ) throws(Failure) -> Result {
         let outcome: Swift.Result<Result, Failure> = files.withLock { files in
             dropLogIfOffline(&files)
+            if let failure = storage.open(&files) { return .failure(failure) }
             guard let log = files.log else {
                 return .failure(standing.withLock { $0.refusal(id) } ?? Failure(code: .kafkaStorageError, message: "\(id)"))
             }

@@ -65,6 +65,7 @@ extension Partition {
             return repaired.withUnsafeBytes { append(fetched: $0, epoch: epoch, highWatermark: highWatermark, catchesUp: catchesUp, loop: loop, now: now) }
         }
         return files.withLock { files in
+            if let failure = storage.open(&files) { return Appended(failure: failure) }
             guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else {
                 return Appended(failure: Failure(code: .fencedLeaderEpoch, message: "the leader of \(id) has changed"))
             }
@@ -146,6 +147,7 @@ extension Partition {
         _ adjustment: Adjustment, epoch: LeaderEpoch, keepsCommitted: Bool, now: Timestamp
     ) throws(Failure) -> Adjusted? {
         let outcome: Result<Adjusted?, Failure> = files.withLock { files in
+            if let failure = storage.open(&files) { return .failure(failure) }
             guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else { return .success(nil) }
             defer { noteChange() }
             let (start, end) = (log.startOffset, log.endOffset)

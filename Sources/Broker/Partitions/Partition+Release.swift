@@ -37,7 +37,7 @@ extension Partition {
     package func release(_ reason: String) -> Released? {
         defer { noteChange() }
         let released = files.withLockIfAvailable { files -> Released? in
-            guard offlineReason == nil, let log = files.log else { return nil }
+            guard offlineReason == nil, storage.open(&files) == nil, let log = files.log else { return nil }
             files.log = nil
             return standing.withLock { standing in
                 let before = standing

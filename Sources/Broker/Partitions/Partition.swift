@@ -45,6 +45,17 @@ package final class Partition: Sendable {
                 inSyncMin: inSyncMin))
     }
 
+    /// The same for a log that stays closed until it is used.
+    package init(id: TopicPartition, topicID: TopicID, disk: BrokerDisk, closed: ClosedLog, highWatermark: Offset, config: TopicConfig) {
+        (self.id, self.topicID, self.disk) = (id, topicID, disk)
+        files = Mutex(Files(log: nil, closed: closed, writeCaching: config.writeCaching))
+        standing = Mutex(
+            Standing(
+                role: .follower(of: .none), reader: closed.makeReader(), highWatermark: max(highWatermark, closed.summary.startOffset),
+                durable: closed.summary.endOffset, writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas))
+        closed.owner = self
+    }
+
     /// A replica whose log cannot be used; `reason` is told to whoever asks.
     package init(offline id: TopicPartition, topicID: TopicID, disk: BrokerDisk, reason: String) {
         self.id = id
@@ -77,8 +88,7 @@ package final class Partition: Sendable {
     ///   take for ever; nothing has changed, and it is to be tried again.
     package func become(_ state: PartitionState, on broker: BrokerID) -> UInt64? {
         let wake: UInt64?? = files.withLockIfAvailable { files in
-            guard let log = files.log else { return 0 }
-            let end = log.endOffset
+            guard let end = files.log?.endOffset ?? files.closed?.summary.endOffset else { return 0 }
             return standing.withLock { $0.become(state, on: broker, logEnd: end) }
         }
         guard case .some(let wake?) = wake else { return nil }
@@ -109,20 +119,23 @@ package final class Partition: Sendable {
 
     /// Takes the partition offline after any write in progress.
     /// - Returns: the loops to wake, and the log to close unless the partition was already offline.
-    package func shutDown() -> (wake: UInt64, log: Log?) {
-        guard offlineReason == nil else { return (0, nil) }
+    package func shutDown() -> (wake: UInt64, log: Log?, closed: ClosedLog?) {
+        guard offlineReason == nil else { return (0, nil, nil) }
         defer { noteChange() }
         let log = Handed()
         let wake = files.withLock { files in
-            log.value = files.log
+            (log.value, log.closed) = (files.log, files.closed)
             files.log = nil
             return standing.withLock { $0.takeOffline("the broker is stopping") }
         }
-        return (wake, log.value)
+        return (wake, log.value, log.closed)
     }
 
     /// Carries the log out of the lock: from there on the caller alone has it.
-    private final class Handed: @unchecked Sendable { var value: Log? }
+    private final class Handed: @unchecked Sendable {
+        var value: Log?
+        var closed: ClosedLog?
+    }
 
     /// The log's settings change only if no write is in progress. The commit rules change at once, except that write caching
     /// must not commit records that are only in the tail.
@@ -132,6 +145,7 @@ package final class Partition: Sendable {
         defer { noteChange() }
         let isWritten: Bool? = files.withLockIfAvailable { files in
             files.log?.config = config.log
+            files.closed?.config = config.log
             files.writeCaching = config.writeCaching
             return files.log?.tail?.unwrittenFrom == nil
         }

@@ -1,9 +1,11 @@
 package import CommitLog
-import Ports
+package import Ports
+import Synchronization
 package import Vocabulary
 
 /// What other modules may do with a partition's log, apart from appending and reading. Each call waits for a
 /// write in progress. For an offline partition, properties are nil or false, and methods throw.
+/// A call that needs the files opens a closed log.
 package struct PartitionStorage {
     package typealias Failure = Partition.Failure
 
@@ -22,11 +24,15 @@ package struct PartitionStorage {
 
     fileprivate let partition: Partition
 
-    package var marks: LogMarks? { try? partition.withLog { LogMarks($0, highWatermark: $1) } }
+    package var marks: LogMarks? {
+        ifClosed { $0.marks(highWatermark: $1) }
+            ?? (try? partition.withLog { LogMarks($0, highWatermark: $1) })
+    }
     package var isCompacted: Bool { (try? partition.withLog { log, _ in log.config.cleanupCompact }) == true }
 
     package func producers() throws(Failure) -> [ProducerSummary] {
-        try partition.withLog { log, _ in log.producers }
+        if ifClosed({ log, _ in log.summary.endOffset }) == 0 { return [] }
+        return try partition.withLog { log, _ in log.producers }
     }
 
     package func isFenced(_ producerID: Int64, epoch: Int16) throws(Failure) -> Bool {
@@ -38,9 +44,13 @@ package struct PartitionStorage {
     /// - Returns: also whether the log has reached its limit of producers since the last call.
     package func takeStatus(now: Timestamp) throws(Failure) -> (status: LogStatus, hasTooManyProducers: Bool)
     {
+        if let status = statusIfClosed(now: now) { return (status, false) }
         let isDurable = partition.isDurable
         return try partition.withLog {
-            (LogStatus($0, highWatermark: $1, isDurable: isDurable, now: now), $0.takeProducerLimitReached())
+            (
+                LogStatus($0, highWatermark: $1, isDurable: isDurable, closesLogs: closesLogs, now: now),
+                $0.takeProducerLimitReached()
+            )
         }
     }
 
@@ -49,14 +59,54 @@ package struct PartitionStorage {
         return try partition.withLog { log, _ in log.isFlushDue(now: now) }
     }
 
-    package func closeIfIdle() throws(Failure) {
-        try partition.withLog { log, _ throws(LogError) in
-            do throws(DiskError) { try log.closeIfIdle() } catch { throw .disk(error) }
+    package func repair(_ damage: LogRepair.Damage, with batch: [UInt8]) throws(Failure) -> Bool {
+        try partition.withLog { log, _ throws(LogError) in try LogRepair(log).replace(damage, with: batch) }
+    }
+
+    // MARK: - Idle logs
+
+    private var closesLogs: Bool { partition.disk.closedLogs?.isEnabled == true }
+
+    private func ifClosed<Value: Sendable>(_ body: (ClosedLog, _ highWatermark: Offset) -> Value) -> Value? {
+        partition.files.withLock { files in
+            guard let closed = files.closed, partition.offlineReason == nil else { return nil }
+            return body(closed, partition.highWatermark)
         }
     }
 
-    package func repair(_ damage: LogRepair.Damage, with batch: [UInt8]) throws(Failure) -> Bool {
-        try partition.withLog { log, _ throws(LogError) in try LogRepair(log).replace(damage, with: batch) }
+    package func statusIfClosed(now: Timestamp) -> LogStatus? {
+        ifClosed { LogStatus($0, of: partition.id, highWatermark: $1, now: now) }
+    }
+
+    /// Frees the buffers of a log without appends since its last checkpoint. Closes it if nobody has used it since
+    /// the last call either. Does nothing while a write is in progress.
+    package func closeIfIdle() throws(DiskError) {
+        try partition.files.withLockIfAvailable { files throws(DiskError) in
+            guard let log = files.log, partition.offlineReason == nil else { return }
+            let isSettled = partition.standing.withLock {
+                min($0.highWatermark, $0.durable.inFiles) >= log.endOffset && !$0.isClosing
+            }
+            guard closesLogs, isSettled, !files.isSyncing, let table = partition.disk.closedLogs,
+                let closed = try ClosedLog.close(log, in: table, owner: partition)
+            else { return try log.releaseIfIdle() }
+            files.log = nil
+            files.closed = closed
+            partition.noteChange()
+        }
+    }
+
+    /// Opens the log if it is closed.
+    func open(_ files: inout Partition.Files) -> Failure? {
+        guard let closed = files.closed else { return nil }
+        guard let reader = partition.reader else { return partition.refusalToWrite(inSyncMin: 0) }
+        do {
+            files.log = try closed.open(partition.id, partition.topicID, for: reader)
+            partition.noteChange()
+            return nil
+        } catch {
+            if case .corrupted = error { partition.disk.unopenable.add(partition, reason: "\(error)") }
+            return Partition.failure(of: error, partition.id)
+        }
     }
 
     // MARK: - Deletion
@@ -105,7 +155,8 @@ package struct PartitionStorage {
             _ = try log.removeDeletedFiles(now: now)
             return (
                 deleted, log.startOffset,
-                LogStatus(log, highWatermark: highWatermark, isDurable: isDurable, now: now)
+                LogStatus(
+                    log, highWatermark: highWatermark, isDurable: isDurable, closesLogs: closesLogs, now: now)
             )
         }
     }
@@ -118,7 +169,10 @@ package struct PartitionStorage {
         throws(Failure)
         -> (need: Log.CompactionNeed, marks: LogMarks, isBlocked: Bool)
     {
-        try partition.withLog { log, highWatermark throws(LogError) in
+        if let status = statusIfClosed(now: now), status.sizeBytes == 0 {
+            return (.none, status.marks, false)
+        }
+        return try partition.withLog { log, highWatermark throws(LogError) in
             let need = try log.compactionNeed(
                 now: now, highWatermark: highWatermark, settled: settled, limit: limit)
             do throws(DiskError) { if storesRemovals { try log.storeRemovals() } } catch {
@@ -143,6 +197,13 @@ package struct PartitionStorage {
     }
 }
 
-extension Partition {
+extension Partition: LogOwner {
+    /// After corruption, the reader's client looks for another leader.
+    package func openLog() throws(LogError) {
+        if let failure = files.withLock({ storage.open(&$0) }) {
+            throw failure.diskError.map(LogError.disk) ?? .stale
+        }
+    }
+
     package var storage: PartitionStorage { PartitionStorage(partition: self) }
 }

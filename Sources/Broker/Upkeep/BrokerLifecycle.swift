@@ -138,7 +138,10 @@ struct BrokerLifecycle {
             // Logs that were never opened still need the recovery that they needed at the start.
             closed.append(([], loop.phase != .registering || entry.directory?.wasClean == true))
             let open = loop.upkeep.partitions(in: index).compactMap { partition in
-                let (loops, log) = partition.shutDown()
+                let (loops, log, idle) = partition.shutDown()
+                if let marks = idle?.marks(highWatermark: partition.highWatermark) {
+                    closed[index].logs.append((partition.id, partition.topicID, marks))
+                }
                 loop.wake(loops, for: partition)
                 return log.map { (partition: partition, log: $0) }
             }

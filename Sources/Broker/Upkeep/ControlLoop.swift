@@ -1,3 +1,4 @@
+import CommitLog
 package import Loops
 import Metadata
 import Partitions
@@ -98,12 +99,14 @@ package final class ControlLoop {
         loop.isStopped = true
         services.provisioner.stop()
         services.mover.stop()
+ services.closedLogs.stop()
         services.lifecycle.closeLogs()
     }
 
     private func tick() {
         services.disks.tick()
         services.tails.tick()
+ services.closedLogs.tick()
         if loop.phase == .serving {
             services.initialTopics.create()
             services.scrubber.tick()
@@ -197,7 +200,7 @@ package final class ControlLoop {
         services.loader.load()
         loop.phase = .fenced
         services.disks.measureSpaceNow()
-        for partition in loop.upkeep.partitions() {
+        for partition in loop.upkeep.partitions(where: { $0.reader?.isClosed != true }) {
             services.cleaner.logOpened(partition)
             // Recovered records are committed once they are durable.
             services.syncer.sync(partition)

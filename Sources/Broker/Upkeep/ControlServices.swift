@@ -23,6 +23,7 @@ package final class ControlServices {
     let isr: ISRProposer
     let isrMonitor: ISRMonitor
     let losses: LostReplicas
+    let closedLogs: ClosedLogMonitor
     let storage: StorageVerifier
     let loader: PartitionLoader
     let reconciler: Reconciler
@@ -60,12 +61,13 @@ package final class ControlServices {
         isr = ISRProposer(loop: loop, controller: controller, roles: roles, mover: mover)
         isrMonitor = ISRMonitor(loop: loop, isr: isr)
         losses = LostReplicas(
-            loop: loop, topics: topics, controller: controller, provisioner: provisioner, mover: mover)
+            loop: loop, topics: topics, controller: controller, provisioner: provisioner, mover: mover,
+            leaderChanges: leaderChanges)
+        closedLogs = ClosedLogMonitor(loop: loop, losses: losses)
         storage = StorageVerifier(loop: loop, controller: controller, disks: disks, health: health)
         loader = PartitionLoader(
             loop: loop, topics: topics, controller: controller, disks: disks, roles: roles,
-            provisioner: provisioner, losses: losses,
-            inParallel: inParallel)
+            provisioner: provisioner, losses: losses, closedLogs: closedLogs, inParallel: inParallel)
         reconciler = Reconciler(
             loop: loop, topics: topics, controller: controller, roles: roles, leaderChanges: leaderChanges,
             provisioner: provisioner,
@@ -89,6 +91,7 @@ package final class ControlServices {
             upkeep.logBytes, upkeep.segments, upkeep.visits
         )
         counters.tailBytes = loop.directories.first?.disk.tails.budget.usedBytes ?? 0
+        counters.closedLogs = upkeep.closedCount
         counters.metadataOffset = loop.imageOffset.value
         (counters.health, counters.changes) = (health.measure(), health.changes)
         counters.compactionBlocked = cleaner.blockedCount

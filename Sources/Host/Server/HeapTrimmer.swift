@@ -9,16 +9,23 @@ struct HeapTrimmer {
     static let quietMs: Int64 = 8000
 
     private var version: UInt64 = 0
+    private var closedLogsMin: Int = 0
     private var due: Instant?
     private var wasLarge: Bool = false
 
-    /// True once, when the topology has stopped changing.
-    mutating func isDue(topologyVersion: UInt64, partitions: Int, at now: Instant) -> Bool {
+    /// True once, when the topology has stopped changing or many logs have closed.
+    mutating func isDue(topologyVersion: UInt64, partitions: Int, closedLogs: Int = 0, at now: Instant)
+        -> Bool
+    {
         if topologyVersion != version {
             version = topologyVersion
             wasLarge = wasLarge || partitions >= Self.partitionsMin
             due = wasLarge ? now.adding(milliseconds: Self.quietMs) : nil
         }
+        if closedLogs >= closedLogsMin + Self.partitionsMin {
+            (due, closedLogsMin) = (now.adding(milliseconds: Self.quietMs), closedLogs)
+        }
+        closedLogsMin = min(closedLogsMin, closedLogs)
         guard let due, now >= due else { return false }
         (self.due, wasLarge) = (nil, partitions >= Self.partitionsMin)
         return true

@@ -41,7 +41,10 @@ final class ListenerWatcher: Sendable {
                 state.withLock { $0.checksDone = requested }
                 state.wakeAll()
                 let (partitions, now) = (topology.image.partitions.count, SystemClock.instant())
-                if trimmer.isDue(topologyVersion: topology.version, partitions: partitions, at: now) {
+                if trimmer.isDue(
+                    topologyVersion: topology.version, partitions: partitions,
+                    closedLogs: broker.metrics.control.closedLogs, at: now)
+                {
                     nt_release_freed_memory()
                 }
             }

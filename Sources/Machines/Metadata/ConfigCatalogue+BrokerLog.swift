@@ -39,6 +39,9 @@ extension ConfigCatalogue {
                 journal and fsyncs each partition instead. Needletail only.
                 """)
         add(
+            "log.idle.close.min.replicas", .int, "2000", .atLeast(-1), .low,
+            does: "A broker with at least this many replicas closes idle logs, which saves memory and start time. -1 keeps all open. Needletail only.")
+        add(
             "log.tail.max.bytes", .long, "16777216", .atLeast(0), .low,
             does: """
                 Memory for journaled records that are not in their segments yet, at most a sixteenth of \

@@ -27,6 +27,9 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     /// Followers may ask their leaders to stream.
     package static let streamedReplication: MetadataVersion = .znodeImport
 
+    /// Idle logs may be closed, and recorded in `closed-logs`.
+    package static let closedLogs: MetadataVersion = .znodeImport
+
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 }
 

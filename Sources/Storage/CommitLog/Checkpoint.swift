@@ -11,7 +11,7 @@ enum CheckpointText {
     /// - Returns: nil unless every row is there and has so many fields.
     static func decode(_ bytes: [UInt8], fields: Int) -> [[Substring]]? {
         guard let text = String(validating: bytes, as: UTF8.self) else { return nil }
-        let lines = text.split(separator: "\n", omittingEmptySubsequences: true)
+        let lines = text.utf8.split(separator: UInt8(ascii: "\n")).map(Substring.init)
         guard lines.count >= 2, lines[0] == "0", let count = Int(lines[1]), count == lines.count - 2 else {
             return nil
         }
@@ -20,7 +20,7 @@ enum CheckpointText {
         var rows: [[Substring]] = []
         rows.reserveCapacity(count)
         for line in lines.dropFirst(2) {
-            let row = line.split(separator: " ", omittingEmptySubsequences: true)
+            let row = line.utf8.split(separator: UInt8(ascii: " ")).map(Substring.init)
             guard row.count == fields else { return nil }
             rows.append(row)
         }
@@ -38,7 +38,7 @@ enum CheckpointText {
     /// - Returns: nil when the file is damaged.
     static func offsets(_ bytes: [UInt8]) -> [TopicPartition: Offset]? {
         guard let rows = decode(bytes, fields: 3) else { return nil }
-        var offsets: [TopicPartition: Offset] = [:]
+        var offsets = [TopicPartition: Offset](minimumCapacity: rows.count)
         for row in rows {
             guard let partition = Int32(row[1]), let offset = Int64(row[2]), partition >= 0, offset >= 0 else { return nil }
             offsets[TopicPartition(topic: String(row[0]), partition: partition)] = Offset(offset)

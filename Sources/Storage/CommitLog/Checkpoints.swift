@@ -154,10 +154,11 @@ package final class Checkpoints: Sendable {
     /// These logs are here, and no others: what is known of others is forgotten.
     package func keep(only logs: [(partition: TopicPartition, topicID: TopicID)]) {
         table.withLock { table in
-            var rows: [TopicPartition: Row] = [:]
+            var rows = [TopicPartition: Row](minimumCapacity: logs.count)
             for (partition, topicID) in logs {
-                rows[partition] = table.row(partition, topicID) ?? Row(topicID: topicID)
-                rows[partition]!.topicID = topicID
+                var row = table.row(partition, topicID) ?? Row(topicID: topicID)
+                row.topicID = topicID
+                rows[partition] = row
             }
             table.rows = rows
         }

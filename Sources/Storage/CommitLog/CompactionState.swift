@@ -17,6 +17,10 @@ struct CompactionState {
     /// are rewritten.
     private(set) var unreadableBatches: [Range<Offset>] = []
 
+    var isUntouched: Bool {
+        progress.cleanOffset == 0 && removals == RemovalHistory() && unreadableBatches.isEmpty
+    }
+
     mutating func roundEnded(_ progress: CompactionProgress) { self.progress = progress }
 
     mutating func setRemovals(_ history: RemovalHistory, isStored: Bool) {

@@ -63,7 +63,12 @@ extension Log {
                 startOffset: start.logStartOffset ?? 0)
             try log.store.manifest.load(inventory.manifests)
             var recovery = try Recovery(log: log, start: start, inventory: inventory, now: now)
-            do { try recovery.run() } catch {
+            do {
+                try recovery.run()
+                if start.requiresExactRange, log.startOffset != start.logStartOffset || log.endOffset != start.recoveryPoint {
+                    throw LogError.corrupted(path: directory, offset: log.endOffset, position: 0, detail: "the files changed while the log was closed")
+                }
+            } catch {
                 log.store.close()
                 throw error
             }

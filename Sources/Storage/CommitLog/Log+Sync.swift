@@ -102,7 +102,7 @@ extension Log {
         do { for sync in store.syncs.pending { try syncCompleted(sync) } } catch { throw .disk(error) }
     }
 
-    private func sealActive() throws(DiskError) {
+    func sealActive() throws(DiskError) {
         try store.truncateTrailingBytes()
         guard active.size > 0, active.mustSeal else { return }
         try prepareActive()

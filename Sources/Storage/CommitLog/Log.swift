@@ -12,7 +12,7 @@ package final class Log: @unchecked Sendable {
     package let topicID: TopicID
     package var config: LogConfig
     /// Needs no lock.
-    package let reader: LogReader
+    package private(set) var reader: LogReader
 
     let store: SegmentStore
     /// Must learn of a truncation or a deletion before it happens. Nil for the metadata log.
@@ -76,7 +76,7 @@ package final class Log: @unchecked Sendable {
 
     /// Closes the descriptors and frees the buffers, caches and reserved blocks, if a checkpoint covers the whole log. The next
     /// read or append opens what it needs.
-    package func closeIfIdle() throws(DiskError) {
+    package func releaseIfIdle() throws(DiskError) {
         guard !isIdle, recoveryPoint == endOffset, store.syncs.pending.isEmpty else { return }
         if !config.preallocate { try active.releaseReservation(disk) }
         (writer, isIdle) = (nil, true)
@@ -87,7 +87,17 @@ package final class Log: @unchecked Sendable {
         publish()
     }
 
+    /// No file needs an fsync.
+    var isSynced: Bool { !store.syncs.isDirty && store.syncs.pending.isEmpty && !sequencer.hasEpochChange }
+
     // MARK: - Readers
+
+    /// For a log that has just been opened, whose partition already has a reader.
+    func replaceReader(with other: LogReader) {
+        publish()
+        other.reopen(like: reader)
+        reader = other
+    }
 
     /// May block on the disk.
     package func read(from: Offset, maxBytes: Int, bound: Offset, minOneBatch: Bool) throws(LogError)

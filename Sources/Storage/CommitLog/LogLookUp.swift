@@ -6,8 +6,8 @@ package struct LogLookUp: Sendable {
     let reader: LogReader
     let disk: any Disk
     let wanted: ReadRange
-    /// The one that holds the first offset wanted.
-    let segment: SegmentView
+    /// The one that holds the first offset wanted. Nil if the log was closed.
+    var segment: SegmentView?
     /// Of the log when it was asked.
     let cuts: Int
     let hints: Boundaries.Hints
@@ -39,7 +39,7 @@ package struct LogLookUp: Sendable {
     /// - Returns: nil when nothing may be read, or the first batch is larger than allowed.
     /// - Throws: `stale` when the log was cut or the segment deleted meanwhile: the reader is to be asked anew.
     package func run(mayWait: Bool) throws(LogError) -> LogSlice? {
-        var segment = segment
+        guard var segment = segment else { return try openAndRun(mayWait: mayWait) }
         var lastEmpty: LogSlice?
         while true {
             var findings = Findings()
@@ -66,6 +66,15 @@ package struct LogLookUp: Sendable {
                 segment = next
             }
         }
+    }
+
+    private func openAndRun(mayWait: Bool) throws(LogError) -> LogSlice? {
+        guard mayWait else { throw .disk(DiskError(.wouldWait, "open", disk.name)) }
+        try reader.openIfClosed()
+        guard let first = try reader.segment(endingBehind: wanted.from, cuts: cuts), reader.startOffset <= wanted.from else { throw .stale }
+        var open = self
+        open.segment = first
+        return try open.run(mayWait: true)
     }
 
     /// The transactions with records in a slice that were aborted, in the order of their beginnings.
@@ -110,7 +119,7 @@ package struct LogLookUp: Sendable {
     private func look(
         in segment: SegmentView, _ mayWait: Bool, _ findings: inout Findings
     ) throws(DiskError) -> Outcome {
-        let isFirst = segment.log == self.segment.log
+        let isFirst = segment.log == self.segment?.log
         var search = SegmentSearch(segment, disk: disk, mayWait: mayWait)
         var place: BatchPlace
         switch try search.batch(at: wanted.from, hints: isFirst ? hints : .init()) {

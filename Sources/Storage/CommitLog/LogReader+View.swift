@@ -20,11 +20,14 @@ struct ReadRange: Sendable {
 extension LogReader {
     /// What lies within the lock: the log as it was shown last.
     struct View: Sendable {
-        /// In order; empty only before the log was shown first.
+        /// In order. Empty before the log is first published, and while it is closed.
         var segments: [SegmentView] = []
         var startOffset: Offset = 0
         var epochs = LeaderEpochs()
         var isOpen = false
+        /// Records were read since the last attempt to close the log.
+        var wasUsed = false
+        var closed: ClosedLog?
         var places = Boundaries()
         var transactions = UnstableTransactions()
         /// The marker of the last transaction that was aborted; -1: none was.
@@ -37,7 +40,7 @@ extension LogReader {
         /// The batch that was repaired last, while the bytes after it are still corrupt.
         @Indirect var partialRepair: (file: FileID, batch: Range<Int64>)?
 
-        var endOffset: Offset { segments.last?.endOffset ?? 0 }
+        var endOffset: Offset { segments.last?.endOffset ?? closed?.summary.endOffset ?? 0 }
     }
 }
 
@@ -67,7 +70,7 @@ extension LogReader.View {
 
     /// Whether the offset is in one of the active segment's last batches, and this process has written that.
     func isInTail(_ offset: Offset) -> Bool {
-        offset >= segments[segments.count - 1].baseOffset && places.recentIndex(endingAtOrAfter: offset) != nil
+        closed == nil && offset >= segments[segments.count - 1].baseOffset && places.recentIndex(endingAtOrAfter: offset) != nil
     }
 
     /// The answer when the recent batches have it.
@@ -122,6 +125,10 @@ extension LogReader.View {
     func byteCount(from: Offset, bound: Offset) -> Int {
         let bound = min(bound, endOffset)
         guard from < bound else { return 0 }
+        if let summary = closed?.summary {
+            let share = Double(bound - max(from, startOffset)) / Double(max(1, endOffset - startOffset))
+            return max(1, Int(Double(summary.sizeBytes) * share))
+        }
         let first = segmentIndex(for: from)
         let last = segmentIndex(for: bound)
         let start = estimate(from, inSegment: first)

@@ -69,11 +69,16 @@ package final class LogReader: Sendable {
                 throw .offsetOutOfRange(requested: from, start: view.startOffset, end: view.endOffset)
             }
             let (from, bound) = skipsUnreadable && !view.unreadable.isEmpty ? view.readable(from: from, bound: bound) : (from, bound)
-            let wanted = ReadRange(
+            var wanted = ReadRange(
                 from: from, bound: min(bound, view.endOffset), maxBytes: max(0, maxBytes),
                 minOneBatch: minOneBatch, tellsAborted: tellsAborted && from.value <= view.lastAborted, skipsEmpty: skipsUnreadable,
                 verifies: verifies && !view.isInTail(from))
             guard from < wanted.bound else { return .nothing }
+            if view.closed != nil {
+                wanted.tellsAborted = tellsAborted
+                return .lookUp(LogLookUp(reader: self, disk: disk, wanted: wanted, segment: nil, cuts: view.cuts, hints: .init(), limit: nil, boundHints: .init()))
+            }
+            view.wasUsed = true
             if !wanted.tellsAborted, !wanted.verifies, let recent = view.locateRecent(wanted) { return recent }
             let index = view.segmentIndex(for: from)
             let base = view.segments[index].baseOffset
@@ -105,7 +110,7 @@ package final class LogReader: Sendable {
     }
 
     /// Of all segments.
-    package var byteCount: Int64 { view.withLock { $0.segments.reduce(0) { $0 + $1.size } } }
+    package var byteCount: Int64 { view.withLock { $0.closed?.summary.sizeBytes ?? $0.segments.reduce(0) { $0 + $1.size } } }
 
     /// About how many bytes a fetch from `from` could give below `bound`; exact at the log's end, where it matters.
     package func byteCount(from: Offset, bound: Offset) -> Int {
@@ -236,6 +241,43 @@ extension LogReader {
     }
 }
 
+// MARK: - Closed logs
+
+extension LogReader {
+    package var isClosed: Bool { view.withLock { $0.closed != nil } }
+
+    func takeWasUsed() -> Bool { view.withLock { exchange(&$0.wasUsed, with: false) } }
+
+    /// - Returns: false if records were read since `takeWasUsed`. Their files must stay open.
+    func closeIfUnused(_ log: ClosedLog) -> Bool {
+        view.withLock { view in
+            if view.wasUsed { return false }
+            view = View(startOffset: log.summary.startOffset, epochs: log.summary.epochs, isOpen: true, closed: log, cuts: view.cuts)
+            return true
+        }
+    }
+
+    /// Blocks if the log is closed.
+    func openIfClosed() throws(LogError) {
+        let closed = view.withLock { view in
+            view.wasUsed = true
+            return view.closed
+        }
+        guard let closed else { return }
+        guard let owner = closed.owner else { throw .stale }
+        try owner.openLog()
+    }
+
+    func reopen(like other: LogReader) {
+        let new = other.view.withLock { $0 }
+        view.withLock { view in
+            let cuts = view.cuts
+            view = new
+            (view.cuts, view.wasUsed) = (cuts, true)
+        }
+    }
+}
+
 // MARK: - What look-ups ask and tell
 
 extension LogReader {
@@ -245,8 +287,9 @@ extension LogReader {
     /// The first segment that ends behind `offset`; nil when there is none.
     /// - Throws: `stale` when the log was cut more than `cuts` times.
     func segment(endingBehind offset: Offset, cuts: Int) throws(LogError) -> SegmentView? {
-        try view.withLock { view throws(LogError) in
-            guard view.isOpen, view.cuts == cuts else { throw .stale }
+        if offset < endOffset { try openIfClosed() }
+        return try view.withLock { view throws(LogError) in
+            guard view.isOpen, view.cuts == cuts, view.closed == nil || offset >= view.endOffset else { throw .stale }
             let index = view.segments.partitionPoint(where: { $0.endOffset > offset })
             return index < view.segments.count ? view.segments[index] : nil
         }
@@ -255,7 +298,7 @@ extension LogReader {
     /// The indexes of aborted transactions of that segment and those behind it, where there are any.
     func abortedIndexes(from segment: SegmentView, cuts: Int) throws(LogError) -> [AbortedIndex] {
         try view.withLock { view throws(LogError) in
-            guard view.isOpen, view.cuts == cuts else { throw .stale }
+            guard view.isOpen, view.cuts == cuts, view.closed == nil else { throw .stale }
             return view.segments[view.segmentIndex(for: segment.baseOffset)...].compactMap(\.indexes.usedAborted).filter { $0.count > 0 }
         }
     }
@@ -287,6 +330,7 @@ extension LogReader {
     /// Remembers a segment's largest timestamp, unless the log knows better by now.
     func learn(maxTimestamp: Int64, of segment: SegmentView) {
         view.withLock { view in
+            if view.closed != nil { return }
             let index = view.segmentIndex(for: segment.baseOffset)
             guard view.segments[index].log == segment.log,
                 view.segments[index].endOffset == segment.endOffset,

@@ -13,6 +13,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var acceptsMissingSegments = false
     /// A release that recorded no removals may have compacted the log, even if its policy is now `delete`.
     package var mayPredateRemovalHistory = false
+    /// Other brokers already rely on `logStartOffset` and `recoveryPoint` being the log's start and end.
+    var requiresExactRange = false
 
     package init(recoveryPoint: Offset? = nil, logStartOffset: Offset? = nil, durableOffset: Offset? = nil, clean: Bool = false) {
         self.recoveryPoint = recoveryPoint

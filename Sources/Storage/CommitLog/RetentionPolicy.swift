@@ -37,13 +37,20 @@ struct RetentionPolicy {
     /// When the first segment is due, in milliseconds. It is `now` if only the files can tell.
     func nextDeletion(now: Timestamp) -> Int64? {
         let first = segments[0]
-        guard config.cleanupDelete, first.size > 0 else { return nil }
-        if config.retentionBytes >= 0, sizeBytes - config.retentionBytes >= first.size {
+        return Self.nextDeletion(
+            config, logBytes: sizeBytes, firstBytes: first.size,
+            firstTime: first.areTimesKnown ? Self.newestTime(of: first) : nil, now: now)
+    }
+
+    static func nextDeletion(
+        _ config: LogConfig, logBytes: Int64, firstBytes: Int64, firstTime: Int64?, now: Timestamp
+    ) -> Int64? {
+        guard config.cleanupDelete, firstBytes > 0 else { return nil }
+        if config.retentionBytes >= 0, logBytes - config.retentionBytes >= firstBytes {
             return now.milliseconds
         }
         guard config.retentionMs >= 0 else { return nil }
-        return first.areTimesKnown
-            ? newestTime(of: first).adding(config.retentionMs).adding(1) : now.milliseconds
+        return firstTime?.adding(config.retentionMs).adding(1) ?? now.milliseconds
     }
 
     private func isCandidate(_ index: Int, _ limit: Offset) -> Bool {
@@ -55,12 +62,14 @@ struct RetentionPolicy {
         // Compaction may have emptied it.
         if segment.size == 0 { return true }
         try indexes.loadTimes(of: segment, end: segments.endOffset(at: index))
-        guard now.milliseconds.subtracting(newestTime(of: segment)) > config.retentionMs else { return false }
+        guard now.milliseconds.subtracting(Self.newestTime(of: segment)) > config.retentionMs else {
+            return false
+        }
         return try !hasUnindexedRecords(in: segment, since: now.milliseconds.subtracting(config.retentionMs))
     }
 
     /// Records without a timestamp count from when the segment was opened.
-    private func newestTime(of segment: Segment) -> Int64 {
+    static func newestTime(of segment: Segment) -> Int64 {
         segment.maxTimestamp >= 0 ? segment.maxTimestamp : segment.createdAt.milliseconds
     }
 

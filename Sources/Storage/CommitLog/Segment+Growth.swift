@@ -29,13 +29,19 @@ extension Segment {
 
     /// `segment.ms`, less a jitter that is constant for the segment.
     func rollAfterMs(_ config: LogConfig) -> Int64 {
+        Self.rollAfterMs(config, directory: directory, baseOffset: baseOffset)
+    }
+
+    static func rollAfterMs(_ config: LogConfig, directory: @autoclosure () -> String, baseOffset: Offset)
+        -> Int64
+    {
         // The active segment is not compacted.
         if config.cleanupCompact, config.maxCompactionLagMs < config.segmentMs {
             return config.maxCompactionLagMs
         }
         guard config.segmentJitterMs > 0 else { return config.segmentMs }
         var seed = UInt64(bitPattern: baseOffset.value)
-        for byte in directory.utf8 { seed = seed &* 0x100_0000_01B3 ^ UInt64(byte) }
+        for byte in directory().utf8 { seed = seed &* 0x100_0000_01B3 ^ UInt64(byte) }
         var generator = SeededGenerator(seed: seed)
         return config.segmentMs
             - min(Int64.random(in: 0..<config.segmentJitterMs, using: &generator), config.segmentMs)

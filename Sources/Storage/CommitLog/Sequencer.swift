@@ -132,6 +132,8 @@ struct Sequencer {
         if epochs.begin(at: startOffset) { epochsChanged(from: endOffset) }
     }
 
+    var hasEpochChange: Bool { epochsChangedFrom != nil }
+
     /// The lowest offset whose epoch has changed since the last call.
     mutating func takeEpochChange() -> Offset? { epochsChangedFrom.take() }
 
@@ -167,6 +169,12 @@ struct Sequencer {
     mutating func takeProducerLimitReached() -> Bool {
         defer { producers.hasReachedCountMax = false }
         return producers.hasReachedCountMax
+    }
+
+    /// Restores what the files of a closed log lack, or hold without a checksum.
+    mutating func reopened(_ summary: LogSummary) {
+        setEpochs(summary.epochs, changedFrom: startOffset)
+        producers.reopened(touchedAt: summary.producersTouchedAt, endOffset: endOffset)
     }
 
     mutating func releaseBuffers() { undo = [] }

@@ -19,6 +19,23 @@ extension SimulatedDisk {
         peek { $0.names.inode(of: path).map { UInt64($0) } }
     }
 
+    package func fingerprint(ofDirectory directory: String) -> UInt64? {
+        peek { state in
+            guard state.names.isDirectory(directory) else { return nil }
+            return state.names.entries(of: directory).reduce(0) { sum, entry in
+                guard let inode = state.names.inode(of: entry.key), let file = state.files[inode] else {
+                    return sum &+ 1
+                }
+                let values = [inode, file.bytes.count, file.writeCount] + entry.key.utf8.map(Int.init)
+                return sum
+                    &+ values.reduce(UInt64(1)) { hash, value in
+                        var generator = SeededGenerator(seed: hash ^ UInt64(value))
+                        return generator.next()
+                    }
+            }
+        }
+    }
+
     /// Takes a backup. A broker may be running on the disk.
     package func backup() -> DiskBackup { DiskBackup(state: peek { $0 }) }
 

@@ -16,6 +16,8 @@ struct SimulatedFile {
     }
 
     private(set) var bytes: [UInt8] = []
+    /// Stands for the modification time. Corruption of the medium does not change it.
+    private(set) var writeCount = 0
     /// How many names it has, the running system's and the medium's together.
     var links = 0
     /// Writes up to here succeed on a full disk.
@@ -32,6 +34,7 @@ struct SimulatedFile {
 
     mutating func write(_ piece: UnsafeRawBufferPointer, at position: Int) {
         let end = position + piece.count
+        writeCount += 1
         remember(min(position, bytes.count)..<end)
         if position > bytes.count {
             bytes.append(contentsOf: repeatElement(0, count: position - bytes.count))

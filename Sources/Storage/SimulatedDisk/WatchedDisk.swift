@@ -34,6 +34,7 @@ package final class WatchedDisk<Watched: Disk>: Disk {
         try disk.remove(path)
     }
     package func exists(_ path: String) -> Bool { disk.exists(path) }
+    package func fingerprint(ofDirectory directory: String) -> UInt64? { disk.fingerprint(ofDirectory: directory) }
     package func fileIdentity(_ path: String) -> UInt64? { disk.fileIdentity(path) }
     package func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> FileID {
         tell(.open)

@@ -104,7 +104,7 @@ struct TailWriterTests {
         #expect(partition.disk.tails.budget.usedBytes == 0 && partition.disk.standing == .open)
     }
 
-    @Test func `a log is closed when it is idle, and opens for the next append`() throws {
+    @Test func `an idle log frees its buffers until the next append`() throws {
         let (harness, partition) = try broker()
         for round in 0..<2 as Range<Int64> {
             #expect(try harness.produce(5, to: "t").baseOffset == 5 * round)

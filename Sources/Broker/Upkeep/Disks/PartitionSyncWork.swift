@@ -21,7 +21,11 @@ final class PartitionSyncWork: Work, @unchecked Sendable {
 
     func step() -> Bool {
         for task in tasks.dropFirst(results.count + blocked.count).prefix(Self.tasksPerStep) {
-            if let synced = task.partition.tryRun(task.step) {
+            if var synced = task.partition.tryRun(task.step) {
+                // A log that was never written closes at once, so that many new partitions never take much memory.
+                if synced.sync == nil, synced.diskError == nil, task.partition.logEnd == 0 {
+                    do { try task.partition.storage.closeIfIdle() } catch { synced.diskError = error }
+                }
                 results.append((task.partition, synced))
             } else {
                 blocked.append(task)

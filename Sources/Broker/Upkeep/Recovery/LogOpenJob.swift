@@ -28,6 +28,8 @@ struct LogOpenJob: Sendable {
     var isRolledBack: Bool = false
     /// False if `highWatermark` may be that of an earlier topic with this name.
     var isCheckpointIdentified: Bool = true
+    /// Set if the log's files are as they were when it was closed.
+    var closed: (entry: ClosedLogTable.Entry, table: ClosedLogTable)?
 
     var key: TopicIDPartition { TopicIDPartition(topic: topicID, partition: id.partition) }
     var wasInPlace: Bool { highWatermark != nil }
@@ -35,6 +37,12 @@ struct LogOpenJob: Sendable {
     func run(now: Timestamp) -> OpenedLog {
         guard exists else {
             return (wasInPlace || isRolledBack) && state.replicas.count > 1 ? .vanished : create(now: now)
+        }
+        if let (entry, table) = closed, let highWatermark, !isRolledBack,
+            let log = table.restore(
+                entry, start: recovery, highWatermark: highWatermark, config: config.log, now: now)
+        {
+            return .closed(log)
         }
         do throws(LogError) {
             let (log, report) = try Log.open(
@@ -61,6 +69,7 @@ struct LogOpenJob: Sendable {
 enum OpenedLog: Sendable {
     /// Without a report, the log is new.
     case log(Log, RecoveryReport?)
+    case closed(ClosedLog)
     case failed(LogError)
     /// The log existed, and is gone. Other replicas may have its records.
     case vanished

@@ -26,6 +26,7 @@ final class LostReplicas {
     private let controller: ControllerClient
     private let provisioner: LogProvisioner
     private let mover: LogMover
+    private let leaderChanges: LeaderChanges
     /// Until the controller has committed the loss.
     private var unreported: [UnsoundReplica] = []
     /// Re-created once another broker leads.
@@ -36,8 +37,9 @@ final class LostReplicas {
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient,
-        provisioner: LogProvisioner, mover: LogMover
+        provisioner: LogProvisioner, mover: LogMover, leaderChanges: LeaderChanges
     ) {
+        self.leaderChanges = leaderChanges
         self.loop = loop
         self.topics = topics
         self.controller = controller
@@ -61,6 +63,7 @@ final class LostReplicas {
         switch outcome {
         case .vanished:
             return UnsoundReplica(key: job.key, directory: restarting.directory, hasVanished: true)
+        case .closed: return isSuspect ? restarting : nil
         case .log(let log, _):
             if job.isRolledBack { return restarting }
             // With write caching, a power loss shortens all replicas. The controller knows of the unclean shutdown.
@@ -183,11 +186,33 @@ final class LostReplicas {
             state.leader == loop.nodeID,
             state.isr.count > 1
         else { return }
-        loop.wake(partition.takeOffline("its log is corrupt", .notLeaderOrFollower).wake, for: partition)
+        giveUp(partition)
+    }
+
+    /// Treats a closed log that fails to open as a start would.
+    func replaceUnopenable(_ partition: Partition, reason: String) {
+        guard loop.upkeep.partition(partition.key) === partition, partition.offlineReason == nil else {
+            return
+        }
+        loop.log(
+            .error,
+            "A closed log cannot be opened; the replica is offline, and is copied again if another one leads.",
+            partition.id.logFields + [("reason", reason)])
+        giveUp(partition)
+        leaderChanges.followedLeaderChanged(of: partition)
+    }
+
+    private func giveUp(_ partition: Partition) {
+        let key = partition.key
+        let isSole = loop.image.partitions[key]?.replicas.count ?? 1 == 1
+        loop.wake(
+            partition.takeOffline("its log is corrupt", isSole ? .kafkaStorageError : .notLeaderOrFollower)
+                .wake, for: partition)
         provisioner.detachLog(of: partition)
         if let index = loop.directories.index(of: partition.disk) {
             loop.directories[index].partitionCount -= 1
         }
+        if isSole { return }
         corrupt.insert(key)
         reporter.noteLoss(of: key, highWatermark: partition.highWatermark, isTotal: true)
         // Reported again if the broker has to register again first.

@@ -15,15 +15,19 @@ final class PartitionLoader {
     private let roles: ReplicaRoles
     private let provisioner: LogProvisioner
     private let losses: LostReplicas
+    private let closedLogs: ClosedLogMonitor
     private let recovery: LogRecovery
     /// The topics that the metadata log shows as deleted. Their directories are removed and not kept as strays.
     private var deletedTopics: Set<TopicID> = []
+    /// By log directory, while the jobs are planned.
+    private var unchanged: [[ClosedLogTable.Key: ClosedLogTable.Entry]] = []
     private var summary: RecoverySummary = RecoverySummary()
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, disks: DiskMonitor,
         roles: ReplicaRoles,
-        provisioner: LogProvisioner, losses: LostReplicas, inParallel: @escaping ParallelFor
+        provisioner: LogProvisioner, losses: LostReplicas, closedLogs: ClosedLogMonitor,
+        inParallel: @escaping ParallelFor
     ) {
         self.loop = loop
         self.topics = topics
@@ -32,6 +36,7 @@ final class PartitionLoader {
         self.roles = roles
         self.provisioner = provisioner
         self.losses = losses
+        self.closedLogs = closedLogs
         recovery = LogRecovery(loop: loop, disks: disks, inParallel: inParallel)
     }
 
@@ -41,10 +46,16 @@ final class PartitionLoader {
         for case .topicDeleted(let id) in records { deletedTopics.insert(id) }
     }
 
-    /// Blocks until all logs are open.
+    /// Blocks until all logs are open, or known to be unchanged since they were closed.
     func load() {
+        let closes = closedLogs.update(
+            replicaCount: loop.image.partitions.values.count { $0.replicas.contains(loop.nodeID) })
+        unchanged = directories.map {
+            closes ? $0.disk.closedLogs?.load(inParallel: recovery.inParallel) ?? [:] : [:]
+        }
         let found = scanDirectories()
         var jobs: [LogOpenJob] = []
+        jobs.reserveCapacity(loop.image.partitions.count)
         var assigned: [DirectoryAssignment] = []
         for topic in loop.image.topicsByName {
             let config = loop.configs.config(of: topic.name, in: loop.image)
@@ -58,6 +69,7 @@ final class PartitionLoader {
                 assigned.append(DirectoryAssignment(partition: job.key, directory: chosen))
             }
         }
+        unchanged = []
         let results = recovery.run(jobs)
         for (index, job) in jobs.enumerated() {
             let outcome = results.take(index)
@@ -82,7 +94,7 @@ final class PartitionLoader {
 
     /// - Returns: the log directories that hold each partition of an existing topic.
     private func scanDirectories() -> [TopicPartition: [Int]] {
-        var found: [TopicPartition: [Int]] = [:]
+        var found = [TopicPartition: [Int]](minimumCapacity: unchanged.reduce(0) { $0 + $1.count })
         for (index, entry) in directories.enumerated() {
             guard let directory = entry.directory else { continue }
             do throws(DiskError) {
@@ -91,11 +103,12 @@ final class PartitionLoader {
                     try directory.partitions()
                 }
                 for id in ids where id != TopicPartition.clusterMetadata {
-                    if directory.isIncomplete(id) {
+                    let topic = loop.image.topic(named: id.topic)
+                    if topic.flatMap({ closedLog(id, $0.id, in: index) }) == nil, directory.isIncomplete(id) {
                         setAside(
                             id, .zero, in: index, isDeleted: true,
                             "incomplete copy from an interrupted replica move")
-                    } else if let topic = loop.image.topic(named: id.topic),
+                    } else if let topic,
                         id.partition < topic.partitionCount
                     {
                         found[id, default: []].append(index)
@@ -152,7 +165,17 @@ final class PartitionLoader {
             highWatermark: home.directory?.checkpoints.marks(of: id, topic).highWatermark,
             isRolledBack: isWiped && !Canary.trustsRestoredDirectory.isChosen
                 || home.directory?.rollback(from: loop.image) != nil,
-            isCheckpointIdentified: home.directory?.checkpoints.hasTopicID(of: id) ?? true)
+            isCheckpointIdentified: home.directory?.checkpoints.hasTopicID(of: id) ?? true,
+            closed: existing.flatMap { closedLog(id, topic, in: $0) })
+    }
+
+    private func closedLog(_ id: TopicPartition, _ topic: TopicID, in index: Int) -> (
+        ClosedLogTable.Entry, ClosedLogTable
+    )? {
+        guard let entry = unchanged[index][ClosedLogTable.Key(topic, id.partition)],
+            let table = directories[index].disk.closedLogs
+        else { return nil }
+        return (entry, table)
     }
 
     /// Every replica was reported lost before this start. What is left here is then opened, so that it can be elected.
@@ -200,6 +223,13 @@ final class PartitionLoader {
         case .log(let log, let report):
             if let report { summary.add(report, job.id) } else { summary.addMissing(job.id) }
             return replica(job, log, highWatermark: job.highWatermark ?? 0, in: index)
+        case .closed(let log):
+            summary.addClosed()
+            let partition = Partition(
+                id: job.id, topicID: job.topicID, disk: directories[index].disk, closed: log,
+                highWatermark: job.highWatermark ?? 0, config: job.config)
+            roles.assign(job.state, to: partition)
+            return partition
         case .vanished:
             directories[index].partitionCount -= 1
             summary.addMissing(job.id)
@@ -213,7 +243,7 @@ final class PartitionLoader {
                 summary.add(RecoveryReport(), job.id)
                 return replica(job, log, highWatermark: 0, in: index)
             case .failed(let error): return failed(job, error, in: index, recovery: nil)
-            case .vanished: invariantFailed("a new log cannot have vanished")
+            case .vanished, .closed: invariantFailed("a new log is not open")
             }
         case .failed(let error):
             return failed(job, error, in: index, recovery: job.exists ? job.recovery : nil)

@@ -8,6 +8,7 @@ struct RecoverySummary {
 
     private var recovered = 0
     private var missing = 0
+    private var closed = 0
     private var scannedBytes: Int64 = 0
     private var truncatedBytes: Int64 = 0
     private(set) var lines: [LogLine] = []
@@ -24,6 +25,8 @@ struct RecoverySummary {
         scannedBytes += report.bytesScanned
         truncatedBytes += report.truncatedBytes
     }
+
+    mutating func addClosed() { closed += 1 }
 
     /// Either the broker stopped before it had made it, or someone took it away: the operator must know
     /// which.
@@ -55,7 +58,7 @@ struct RecoverySummary {
             [
                 ("partitions", String(partitions)), ("clean", String(isClean)),
                 ("recovered", String(recovered)), ("missing", String(missing)),
-                ("scanned.bytes", String(scannedBytes)), ("truncated.bytes", String(truncatedBytes)),
+                ("scanned.bytes", String(scannedBytes)), ("truncated.bytes", String(truncatedBytes)), ("closed", String(closed)),
             ])
     }
 }

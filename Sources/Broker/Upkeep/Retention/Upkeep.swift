@@ -14,6 +14,7 @@ final class Upkeep {
         var sizeBytes: Int64 = 0
         var segments = 0
         var isOffline: Bool
+        var isClosed = false
         var lastRetention: Timestamp
         /// Under which time it stands in the lists; nil: it does not.
         var retentionDue: Timestamp?
@@ -65,6 +66,7 @@ final class Upkeep {
     private(set) var logBytes: Int64 = 0
     private(set) var segments = 0
     private(set) var offlineCount = 0
+    private(set) var closedCount = 0
     var count: Int { entries.count }
 
     init(directories: Int, _ configs: TopicConfigs, now: Moment) {
@@ -134,6 +136,7 @@ final class Upkeep {
         logBytes += Int64(sign) * entry.sizeBytes
         segments += sign * entry.segments
         if entry.isOffline { offlineCount += sign }
+        if entry.isClosed { closedCount += sign }
     }
 
     // MARK: - Rounds
@@ -227,6 +230,7 @@ final class Upkeep {
             entries[id] = entry
         }
         entry.isOffline = sight == nil
+        entry.isClosed = sight?.isClosed ?? false
         entry.sizeBytes = sight?.sizeBytes ?? 0
         entry.segments = sight?.segments ?? 0
         guard let sight else { return }

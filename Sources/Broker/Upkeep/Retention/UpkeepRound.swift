@@ -92,7 +92,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         if duties.contains(.retention) { applyRetention(to: partition) }
         if duties.contains(.checkpoint) {
             // It is idle if nothing was appended since the last checkpoint.
-            _ = attempt(try partition.storage.closeIfIdle())
+            do { try partition.storage.closeIfIdle() } catch { failure = failure ?? error }
             requestSync(of: partition, checkpoint: true)
             partition.noteChange()  // Looked at once more: it may be behind still.
         }
@@ -104,6 +104,9 @@ final class UpkeepRound: Work, @unchecked Sendable {
     }
 
     private func applyRetention(to partition: Partition) {
+        if let status = partition.storage.statusIfClosed(now: now), status.nextRetention.map({ $0 > now }) ?? true {
+            return sights.append((partition, status))
+        }
         // A follower deletes only what its leader has deleted, whatever its own clock and settings say. But a broker
         // whose disk is too full for the metadata log must free space before it can follow a leader again.
         let decides = partition.isLed || partition.isSuspended && partition.disk.standing == .full

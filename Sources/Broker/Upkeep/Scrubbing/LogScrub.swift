@@ -36,6 +36,7 @@ final class LogScrub: Work, @unchecked Sendable {
 
     private let bytesAtOnce: Int
     private static let partitionsAtOnce = 256
+    private static let closedLogCost = 15
 
     /// - Parameter bytesAtOnce: the round is to be through when the next one is due.
     init(_ partitions: [Partition], bytesAtOnce: Int = 4 << 20) {
@@ -75,6 +76,8 @@ final class LogScrub: Work, @unchecked Sendable {
         var bytesLeft = bytesAtOnce
         var partitionsLeft = Self.partitionsAtOnce
         while bytesLeft > 0, partitionsLeft > 0 {
+            // An opened log takes memory for minutes.
+            if partition == nil, waiting.last?.partition.reader?.isClosed == true { partitionsLeft -= Self.closedLogCost }
             guard let partition = partition ?? take() else {
                 phase = .done
                 return false

@@ -118,6 +118,7 @@ package enum PrometheusText {
         gauge(&text, "broker_ready", "1 if /ready returns 200.", process.isReady ? 1 : 0)
         gauge(&text, "broker_log_bytes", "Size of the partition logs on this broker.", Double(control.logBytes))
         gauge(&text, "broker_log_segments", "Segments in the partition logs on this broker.", Double(control.segments))
+        gauge(&text, "broker_logs_closed", "Idle logs that are closed until their next use.", Double(control.closedLogs))
         gauge(&text, "broker_log_tail_bytes", "Memory of journaled records that are not in their segments yet.", Double(control.tailBytes))
         gauge(
             &text, "broker_metadata_offset", "Metadata log offset that this broker has applied.",

@@ -223,6 +223,11 @@ package final class PosixDisk: Disk {
         return stat(full(path), &facts) == 0
     }
 
+    package func fingerprint(ofDirectory directory: String) -> UInt64? {
+        var value: UInt64 = 0
+        return nt_directory_fingerprint(full(directory), &value) == 0 ? value : nil
+    }
+
     package func fileIdentity(_ path: String) -> UInt64? { FileOrigin(full(path))?.identity }
 
     // MARK: - Within

@@ -1,0 +1,72 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Vocabulary
+
+/// Decides whether idle logs are closed, writes their summaries, and gives up those that fail to open.
+final class ClosedLogMonitor {
+    private final class Flush: Work, @unchecked Sendable {
+        private let table: ClosedLogTable
+        private(set) var failure: DiskError?
+
+        init(_ table: ClosedLogTable) { self.table = table }
+
+        func step() -> Bool {
+            do { try table.flush() } catch { failure = error }
+            return false
+        }
+    }
+
+    private let loop: ControlEnvironment
+    private let losses: LostReplicas
+    /// Indexes of log directories.
+    private var flushing: Set<Int> = []
+    private var isEnabled: Bool = false
+
+    init(loop: ControlEnvironment, losses: LostReplicas) { (self.loop, self.losses) = (loop, losses) }
+
+    /// With few replicas, the memory is not worth a slower first append.
+    /// - Returns: whether logs are closed.
+    @discardableResult
+    func update(replicaCount: Int) -> Bool {
+        let threshold = loop.configs.integer(ofBroker: "log.idle.close.min.replicas", else: 2000)
+        let closes = threshold >= 0 && replicaCount >= threshold && loop.image.metadataVersion >= .closedLogs
+        if closes == isEnabled { return closes }
+        isEnabled = closes
+        for directory in loop.directories { directory.disk.closedLogs?.isEnabled = closes }
+        // Maintenance does not visit logs that are already idle.
+        if closes { for partition in loop.upkeep.partitions() { partition.noteChange() } }
+        return closes
+    }
+
+    func tick() {
+        update(replicaCount: loop.upkeep.count)
+        for (index, directory) in loop.directories.enumerated() {
+            for (partition, reason) in directory.disk.unopenable.take() {
+                losses.replaceUnopenable(partition, reason: reason)
+            }
+            guard !directory.isOffline, let table = directory.disk.closedLogs, table.hasUnwritten,
+                flushing.insert(index).inserted
+            else { continue }
+            let flush = Flush(table)
+            loop.work.run(flush) { [unowned self] in
+                flushing.remove(index)
+                if let error = flush.failure { report(error) }
+            }
+        }
+    }
+
+    /// Blocks.
+    func stop() {
+        for directory in loop.directories where !directory.isOffline {
+            do throws(DiskError) { try directory.disk.closedLogs?.flush() } catch { report(error) }
+        }
+    }
+
+    private func report(_ error: DiskError) {
+        loop.log(
+            .warning, "Failed to record closed logs; the next start opens them.", [("reason", "\(error)")])
+    }
+}

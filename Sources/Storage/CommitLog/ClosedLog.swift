@@ -1,0 +1,116 @@
+package import Ports
+package import Vocabulary
+
+/// Holds a closed log, and opens it for a reader.
+package protocol LogOwner: AnyObject, Sendable {
+    /// Blocks. Does nothing if the log is open.
+    func openLog() throws(LogError)
+}
+
+/// An idle log without its segments, producers and files. Its `LogReader` answers from the summary, and asks the
+/// owner to open the log for anything else.
+///
+/// The partition's lock guards `config`.
+package final class ClosedLog: @unchecked Sendable {
+    /// These limit the time that an append spends opening a log on its event loop.
+    private static let segmentsMax: Int = 16
+    private static let producersMax: Int = 1000
+
+    package let summary: LogSummary
+    /// Set once, before any reader uses the log.
+    package weak var owner: (any LogOwner)?
+    private let table: ClosedLogTable
+    private var shared: ClosedLogTable.SharedConfig
+
+    init(_ summary: LogSummary, config: LogConfig, in table: ClosedLogTable) {
+        (self.summary, self.table, shared) = (summary, table, table.share(config))
+    }
+
+    package var config: LogConfig {
+        get { shared.value }
+        set { shared = table.share(newValue) }
+    }
+
+    package func marks(highWatermark: Offset) -> LogMarks {
+        LogMarks(
+            recoveryPoint: summary.endOffset, startOffset: summary.startOffset, highWatermark: highWatermark)
+    }
+
+    package func nextRetention(of partition: TopicPartition, now: Timestamp) -> Timestamp? {
+        summary.nextRetention(of: partition, config, now: now)
+    }
+
+    /// For a log that this process has not opened yet.
+    package func makeReader() -> LogReader {
+        let reader = LogReader(disk: table.disk)
+        _ = reader.closeIfUnused(self)
+        return reader
+    }
+
+    // MARK: - Closing
+
+    /// False if the log has state that only memory holds, or would take long to open.
+    package static func canClose(_ log: Log) -> Bool {
+        let producers = log.sequencer.producers
+        return log.segmentCount <= segmentsMax && producers.states.count <= producersMax
+            && !log.hasTransactions
+            && (!log.config.cleanupCompact || log.sizeBytes == 0) && log.compaction.isUntouched
+    }
+
+    /// - Returns: nil if the log was used since the last call, or needs an fsync first. Otherwise `log` is unusable.
+    package static func close(_ log: Log, in table: ClosedLogTable, owner: any LogOwner) throws(DiskError)
+        -> ClosedLog?
+    {
+        guard canClose(log), log.recoveryPoint == log.endOffset, log.isInPlace, log.nextFileRemoval == nil
+        else { return nil }
+        // Otherwise the next append would rebuild the time index.
+        try log.sealActive()
+        guard !log.reader.takeWasUsed(), log.isIdle, log.isSynced,
+            log.sizeBytes == 0 || log.snapshots.offsets.last == log.endOffset,
+            let fingerprint = log.disk.fingerprint(ofDirectory: log.directory),
+            let summary = try? LogSummary(log), log.isSynced
+        else { return nil }
+        let closed = ClosedLog(summary, config: log.config, in: table)
+        closed.owner = owner
+        guard log.reader.closeIfUnused(closed) else { return nil }
+        log.store.close()
+        table.record(log.topicPartition, log.topicID, summary, fingerprint: fingerprint)
+        return closed
+    }
+
+    // MARK: - Opening
+
+    /// - Throws: `corrupted` unless the files hold what the summary says. The reader then stays closed.
+    package func open(_ partition: TopicPartition, _ topicID: TopicID, for reader: LogReader) throws(LogError)
+        -> Log
+    {
+        var start = RecoveryStart(
+            recoveryPoint: summary.endOffset, logStartOffset: summary.startOffset, clean: true)
+        start.requiresExactRange = true
+        // It was never compacted, so a new cleanup policy needs no scan for removals.
+        var plain = config
+        plain.cleanupCompact = false
+        let log: Log
+        do throws(LogError) {
+            // The active segment keeps its age.
+            log = try Log.open(
+                disk: table.disk, checkpoints: table.checkpoints, topicPartition: partition, topicID: topicID,
+                config: plain,
+                start: start, now: Timestamp(milliseconds: summary.activeCreatedAt)
+            ).0
+        } catch {
+            if case .disk(let cause) = error, cause.isResourceShortage || cause.reason == .offline {
+                throw error
+            }
+            table.record(partition, topicID, summary, fingerprint: nil)
+            if case .corrupted = error { throw error }
+            throw .corrupted(
+                path: partition.description, offset: summary.startOffset, position: 0, detail: "\(error)")
+        }
+        log.config = config
+        log.sequencer.reopened(summary)
+        if Canary.reopensWithoutProducers.isChosen { log.sequencer.restore(ProducerStates()) }
+        log.replaceReader(with: reader)
+        return log
+    }
+}
