@@ -160,9 +160,12 @@ def measure(brokers: int, options: argparse.Namespace, tools: PerfTools, payload
                 while time.monotonic() < end:
                     side.produce(topic, 50_000)
         producers = [sides[0], replace(sides[0], name=CACHING), *sides[1:]]
+        # A disk that discards deleted blocks stalls fsyncs for a while, so this comes before the large runs.
+        os.sync()
+        time.sleep(15)
+        measure_latency(producers, options.rounds, report)
         for partitions in (1, 6) if brokers == 1 else (1, 6, 100):
             measure_produce(producers, partitions, options, report)
-        measure_latency(producers, options.rounds, report)
         measure_consume([sides[0], sides[-1]], options.rounds, report)
         for side in sides:
             report.add("memory per broker after the load, MB", side.name, side.cluster.resident_mb())

@@ -8,16 +8,18 @@ The producer is next to the leader. Plain TCP is the slower of two simultaneous 
 
 import argparse
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Interop"))
 
-from broker import binary
+from broker import Broker, binary, eventually
 from faulty_cluster import FaultyCluster, unavailable_reason
 from ports import free_port
 
@@ -66,6 +68,22 @@ def produce(cluster: FaultyCluster, seconds: int, options: str) -> dict[str, Any
     return result
 
 
+def catch_up(cluster: FaultyCluster) -> float:
+    """MB/s at which a follower copies the partition again, from its first bytes on."""
+    leader, _, follower = cluster.servers
+
+    def stored(server: Broker) -> int:
+        return sum(path.stat().st_size for path in server.partition_directory("far").glob("*.log"))
+
+    follower.stop()
+    shutil.rmtree(follower.partition_directory("far"))
+    follower.start()
+    eventually(lambda: stored(follower), timeout=60, what="the first copied bytes")
+    began, first, total = time.monotonic(), stored(follower), stored(leader)
+    eventually(lambda: stored(follower) >= total, timeout=600, what="the whole copy")
+    return (total - first) / (time.monotonic() - began) / 1e6
+
+
 def measure(program: str, round_trip_ms: int, seconds: int) -> str:
     # With fewer in sync, the result could be that of one follower.
     properties = {"min.insync.replicas": 3}
@@ -79,7 +97,8 @@ def measure(program: str, round_trip_ms: int, seconds: int) -> str:
         cluster.start().create("far", [[1, 2, 3]])
         quiet = produce(cluster, seconds, "--like-client --producers 10 --linger-ms 0 --rate 200")["latencyMs"]
         rate = produce(cluster, seconds, "--producers 8 --batch-bytes 512KiB")["mbPerSecond"]
-    return f"{tcp:.0f} | {rate:.0f} | {rate / tcp:.2f} | {quiet['p50']:.1f} | {quiet['p99']:.1f}"
+        copied = catch_up(cluster)
+    return f"{tcp:.0f} | {rate:.0f} | {rate / tcp:.2f} | {quiet['p50']:.1f} | {quiet['p99']:.1f} | {copied:.0f}"
 
 
 def main() -> None:
@@ -90,8 +109,9 @@ def main() -> None:
     options = parser.parse_args()
     if reason := unavailable_reason():
         sys.exit(reason)
-    print("| binary | round trip, ms | plain TCP, MB/s | replicated, MB/s | ratio | p50 at 200/s, ms | p99, ms |")
-    print("| --- |" + " ---: |" * 6)
+    print("| binary | round trip, ms | plain TCP, MB/s | replicated, MB/s | ratio | p50 at 200/s, ms | p99, ms |",
+          "catching up, MB/s |")
+    print("| --- |" + " ---: |" * 7)
     for round_trip in options.round_trips:
         for program in options.programs:
             print(f"| {program} | {round_trip} | {measure(program, round_trip, options.seconds)} |", flush=True)

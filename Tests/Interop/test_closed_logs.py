@@ -12,7 +12,7 @@ VALUES = {partition: [b"%d" % number for number in range(30)] for partition in r
 
 
 def wait_closed(cluster):
-    eventually(lambda: all(metric(s, "needletail_broker_logs_closed") >= 3 for s in cluster.running),
+    eventually(lambda: all(metric(s, "broker_logs_closed") >= 3 for s in cluster.running),
                timeout=60, what="closed logs")
 
 
@@ -20,7 +20,7 @@ def wait_closed(cluster):
 def cluster(tmp_path):
     started = Cluster(tmp_path, properties={
         "log.idle.close.min.replicas": 0,
-        "log.flush.offset.checkpoint.interval.ms": 200,
+        "log.flush.offset.checkpoint.interval.ms": 100,
         "replica.high.watermark.checkpoint.interval.ms": 50,
         "offsets.topic.num.partitions": 1,
         "transaction.state.log.num.partitions": 1,
@@ -60,7 +60,7 @@ def test_aborted_records_stay_hidden_and_appends_survive_a_crash(cluster):
 def test_a_closed_leader_that_lost_its_files_is_copied_again(cluster):
     cluster.wait_in_sync()
     leader = next(s for s in cluster.servers if s.number == cluster.topics()["t"][0].leader)
-    directory = leader.partition_directory("t")
+    directory = leader.partition_directory("t", 0)
     eventually(lambda: list(directory.glob("*.snapshot")), timeout=30, what="a checkpoint")
     wait_closed(cluster)
     segment = next(directory.glob("*.log"))

@@ -17,6 +17,7 @@ static int add_entry(int directory, const char *name, uint64_t *sum) {
     struct stat facts;
     if (fstatat(directory, name, &facts, 0) != 0) return -1;
     uint64_t hash = mix(mix(mix(mix(1, facts.st_ino), facts.st_size), facts.st_mtim.tv_sec), facts.st_mtim.tv_nsec);
+    hash = mix(mix(hash, facts.st_mode), facts.st_uid);
     for (; *name; name++) hash = mix(hash, (unsigned char)*name);
     *sum += hash;
     return 0;

@@ -115,10 +115,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case trustsOwnClock = 54
     /// A segment is fsynced without writing its tail first.
     case syncsWithoutTail = 55
-    /// A closed log forgets its producers.
-    case reopensWithoutProducers = 56
     /// A start uses a closed log's summary although the log has changed since.
-    case trustsOutdatedSummary = 57
+    case trustsOutdatedSummary = 56
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

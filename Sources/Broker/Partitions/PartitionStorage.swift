@@ -74,12 +74,20 @@ package struct PartitionStorage {
         }
     }
 
+    /// False if the log is closed, and `applyRetention` would do nothing.
+    package func needsRetention(appliesPolicy: Bool, now: Timestamp) -> Bool {
+        ifClosed { log, _ in
+            log.nextRetention(of: partition.id, appliesPolicy: appliesPolicy, now: now).map { $0 <= now }
+                ?? false
+        } ?? true
+    }
+
     package func statusIfClosed(now: Timestamp) -> LogStatus? {
         ifClosed { LogStatus($0, of: partition.id, highWatermark: $1, now: now) }
     }
 
-    /// Frees the buffers of a log without appends since its last checkpoint. Closes it if nobody has used it since
-    /// the last call either. Does nothing while a write is in progress.
+    /// Frees the buffers of a log without appends since its last checkpoint. Closes it if nobody has read it
+    /// lately either. Does nothing while a write is in progress.
     package func closeIfIdle() throws(DiskError) {
         try partition.files.withLockIfAvailable { files throws(DiskError) in
             guard let log = files.log, partition.offlineReason == nil else { return }
@@ -104,7 +112,7 @@ package struct PartitionStorage {
             partition.noteChange()
             return nil
         } catch {
-            if case .corrupted = error { partition.disk.unopenable.add(partition, reason: "\(error)") }
+            partition.disk.unopenable.add(partition, error)
             return Partition.failure(of: error, partition.id)
         }
     }

@@ -1,17 +1,18 @@
+package import CommitLog
 import Synchronization
 import Vocabulary
 
-/// A disk's closed logs that turned out to be corrupt, until the control loop takes them offline.
+/// A disk's closed logs that failed to open, until the control loop handles that.
 package final class UnopenableLogs: Sendable {
-    private let logs: Mutex<[(partition: Partition, reason: String)]> = Mutex([])
+    private let logs: Mutex<[(partition: Partition, error: LogError)]> = Mutex([])
 
-    func add(_ partition: Partition, reason: String) {
+    func add(_ partition: Partition, _ error: LogError) {
         logs.withLock { logs in
-            if !logs.contains(where: { $0.partition === partition }) { logs.append((partition, reason)) }
+            if !logs.contains(where: { $0.partition === partition }) { logs.append((partition, error)) }
         }
     }
 
-    package func take() -> [(partition: Partition, reason: String)] {
+    package func take() -> [(partition: Partition, error: LogError)] {
         logs.withLock { exchange(&$0, with: []) }
     }
 }

@@ -63,7 +63,7 @@ package final class ControlServices {
         losses = LostReplicas(
             loop: loop, topics: topics, controller: controller, provisioner: provisioner, mover: mover,
             leaderChanges: leaderChanges)
-        closedLogs = ClosedLogMonitor(loop: loop, losses: losses)
+        closedLogs = ClosedLogMonitor(loop: loop, disks: disks, losses: losses)
         storage = StorageVerifier(loop: loop, controller: controller, disks: disks, health: health)
         loader = PartitionLoader(
             loop: loop, topics: topics, controller: controller, disks: disks, roles: roles,

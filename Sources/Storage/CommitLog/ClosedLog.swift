@@ -36,8 +36,12 @@ package final class ClosedLog: @unchecked Sendable {
             recoveryPoint: summary.endOffset, startOffset: summary.startOffset, highWatermark: highWatermark)
     }
 
-    package func nextRetention(of partition: TopicPartition, now: Timestamp) -> Timestamp? {
-        summary.nextRetention(of: partition, config, now: now)
+    package func nextRetention(of partition: TopicPartition, appliesPolicy: Bool = true, now: Timestamp)
+        -> Timestamp?
+    {
+        var config = config
+        if !appliesPolicy { config.cleanupDelete = false }
+        return summary.nextRetention(of: partition, config, now: now)
     }
 
     /// For a log that this process has not opened yet.
@@ -51,24 +55,29 @@ package final class ClosedLog: @unchecked Sendable {
 
     /// False if the log has state that only memory holds, or would take long to open.
     package static func canClose(_ log: Log) -> Bool {
-        let producers = log.sequencer.producers
+        let (producers, first) = (log.sequencer.producers, log.segments[0])
+        // Retention counts such a segment's age from when it was opened.
+        let isUndated = log.segmentCount > 1 && first.areTimesKnown && first.maxTimestamp < 0
         return log.segmentCount <= segmentsMax && producers.states.count <= producersMax
             && !log.hasTransactions
-            && (!log.config.cleanupCompact || log.sizeBytes == 0) && log.compaction.isUntouched
+            && (!log.config.cleanupCompact || log.sizeBytes == 0) && log.compaction.isUntouched && !isUndated
     }
 
-    /// - Returns: nil if the log was used since the last call, or needs an fsync first. Otherwise `log` is unusable.
+    /// - Returns: nil if the log was used lately, or needs an fsync first. Otherwise `log` is unusable.
     package static func close(_ log: Log, in table: ClosedLogTable, owner: any LogOwner) throws(DiskError)
         -> ClosedLog?
     {
         guard canClose(log), log.recoveryPoint == log.endOffset, log.isInPlace, log.nextFileRemoval == nil
         else { return nil }
-        // Otherwise the next append would rebuild the time index.
+        // Otherwise the next append would scan the log for its time index and its producers.
         try log.sealActive()
-        guard !log.reader.takeWasUsed(), log.isIdle, log.isSynced,
-            log.sizeBytes == 0 || log.snapshots.offsets.last == log.endOffset,
+        if log.sizeBytes > 0 {
+            try log.snapshots.write(log.sequencer.producers, at: log.endOffset, in: log.store)
+        }
+        guard log.reader.countUnusedPeriod(), log.isIdle, log.isSynced,
+
             let fingerprint = log.disk.fingerprint(ofDirectory: log.directory),
-            let summary = try? LogSummary(log), log.isSynced
+            let summary = try? LogSummary(log), log.isSynced, canClose(log)
         else { return nil }
         let closed = ClosedLog(summary, config: log.config, in: table)
         closed.owner = owner
@@ -104,12 +113,12 @@ package final class ClosedLog: @unchecked Sendable {
             }
             table.record(partition, topicID, summary, fingerprint: nil)
             if case .corrupted = error { throw error }
+            if case .disk(let cause) = error, case .io = cause.reason { throw error }
             throw .corrupted(
                 path: partition.description, offset: summary.startOffset, position: 0, detail: "\(error)")
         }
         log.config = config
         log.sequencer.reopened(summary)
-        if Canary.reopensWithoutProducers.isChosen { log.sequencer.restore(ProducerStates()) }
         log.replaceReader(with: reader)
         return log
     }

@@ -12,13 +12,16 @@ struct CompactionState {
     private(set) var truncationCount: Int = 0
     /// Ahead of the reader's while a compacted segment waits to be put in place.
     private(set) var removals: RemovalHistory = RemovalHistory()
+    private var wasPlanned: Bool = false
     private(set) var areRemovalsStored: Bool = false
     /// The offsets of empty batches with a codec, each with the gap before it. Consumers skip them until they
     /// are rewritten.
     private(set) var unreadableBatches: [Range<Offset>] = []
 
+    mutating func roundPlanned() { wasPlanned = true }
+
     var isUntouched: Bool {
-        progress.cleanOffset == 0 && removals == RemovalHistory() && unreadableBatches.isEmpty
+        !wasPlanned && removals == RemovalHistory() && unreadableBatches.isEmpty
     }
 
     mutating func roundEnded(_ progress: CompactionProgress) { self.progress = progress }

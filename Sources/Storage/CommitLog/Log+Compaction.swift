@@ -21,7 +21,9 @@ extension Log {
             CompactionPlanner(self, highWatermark: highWatermark, limit: limit, now: now)
         }
         if try planner.mustRoll() { try rollNow(now) }
-        return try planner.need(settled: settled)
+        let need = try planner.need(settled: settled)
+ if case .plan = need { compaction.roundPlanned() }
+ return need
     }
 
     /// Whether an expired tombstone or marker waits for another replica.

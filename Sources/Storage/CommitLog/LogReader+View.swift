@@ -25,8 +25,8 @@ extension LogReader {
         var startOffset: Offset = 0
         var epochs = LeaderEpochs()
         var isOpen = false
-        /// Records were read since the last attempt to close the log.
-        var wasUsed = false
+        /// How many more attempts to close the log fail, because it was read.
+        var openPeriods: UInt8 = 0
         var closed: ClosedLog?
         var places = Boundaries()
         var transactions = UnstableTransactions()

@@ -74,11 +74,11 @@ package final class LogReader: Sendable {
                 minOneBatch: minOneBatch, tellsAborted: tellsAborted && from.value <= view.lastAborted, skipsEmpty: skipsUnreadable,
                 verifies: verifies && !view.isInTail(from))
             guard from < wanted.bound else { return .nothing }
+            view.openPeriods = Self.periodsAfterFetch
             if view.closed != nil {
                 wanted.tellsAborted = tellsAborted
                 return .lookUp(LogLookUp(reader: self, disk: disk, wanted: wanted, segment: nil, cuts: view.cuts, hints: .init(), limit: nil, boundHints: .init()))
             }
-            view.wasUsed = true
             if !wanted.tellsAborted, !wanted.verifies, let recent = view.locateRecent(wanted) { return recent }
             let index = view.segmentIndex(for: from)
             let base = view.segments[index].baseOffset
@@ -246,12 +246,22 @@ extension LogReader {
 extension LogReader {
     package var isClosed: Bool { view.withLock { $0.closed != nil } }
 
-    func takeWasUsed() -> Bool { view.withLock { exchange(&$0.wasUsed, with: false) } }
+    /// A queued response refers to the files. With the default checkpoint interval, this is `connections.max.idle.ms`.
+    private static let periodsAfterFetch: UInt8 = 10
 
-    /// - Returns: false if records were read since `takeWasUsed`. Their files must stay open.
+    /// - Returns: whether the last read is old enough for the log to close.
+    func countUnusedPeriod() -> Bool {
+        view.withLock { view in
+            if view.openPeriods == 0 { return true }
+            view.openPeriods -= 1
+            return false
+        }
+    }
+
+    /// - Returns: false if records were read since `countUnusedPeriod`. Their files must stay open.
     func closeIfUnused(_ log: ClosedLog) -> Bool {
         view.withLock { view in
-            if view.wasUsed { return false }
+            if view.openPeriods > 0 { return false }
             view = View(startOffset: log.summary.startOffset, epochs: log.summary.epochs, isOpen: true, closed: log, cuts: view.cuts)
             return true
         }
@@ -260,7 +270,7 @@ extension LogReader {
     /// Blocks if the log is closed.
     func openIfClosed() throws(LogError) {
         let closed = view.withLock { view in
-            view.wasUsed = true
+            view.openPeriods = max(1, view.openPeriods)
             return view.closed
         }
         guard let closed else { return }
@@ -271,9 +281,8 @@ extension LogReader {
     func reopen(like other: LogReader) {
         let new = other.view.withLock { $0 }
         view.withLock { view in
-            let cuts = view.cuts
-            view = new
-            (view.cuts, view.wasUsed) = (cuts, true)
+            let old = exchange(&view, with: new)
+            (view.cuts, view.openPeriods) = (old.cuts, max(1, old.openPeriods))
         }
     }
 }

@@ -14,13 +14,19 @@ package struct LogSummary: Equatable, Sendable {
     let firstSegmentTime: Int64
     let activeBaseOffset: Offset
     private(set) var activeCreatedAt: Int64
-    /// The last append of any idempotent producer, or -1 if there is none.
-    private(set) var producersTouchedAt: Int64
+    private(set) var producers: [Producer]
+
+    struct Producer: Equatable, Sendable {
+        let id: Int64
+        var touchedAt: Int64
+    }
 
     /// Times from a clock that was ahead must not postpone rolls and expiry.
     mutating func limitTimes(to now: Timestamp) {
         activeCreatedAt = min(activeCreatedAt, now.milliseconds)
-        producersTouchedAt = min(producersTouchedAt, now.milliseconds)
+        for index in producers.indices {
+            producers[index].touchedAt = min(producers[index].touchedAt, now.milliseconds)
+        }
     }
 
     /// Like `Log.nextRetention`.
@@ -32,8 +38,12 @@ package struct LogSummary: Equatable, Sendable {
                 config, directory: partition.description, baseOffset: activeBaseOffset)
             due = min(due ?? .max, activeCreatedAt.adding(rollMs).adding(1))
         }
-        if producersTouchedAt >= 0 {
-            due = min(due ?? .max, producersTouchedAt.adding(config.producerIDExpirationMs).adding(1))
+        if let oldest = producers.lazy.map(\.touchedAt).min(),
+            let newest = producers.lazy.map(\.touchedAt).max()
+        {
+            // Opens the log once for all producers of one expiration period.
+            let expirationMs = config.producerIDExpirationMs
+            due = min(due ?? .max, min(newest, oldest.adding(expirationMs)).adding(expirationMs).adding(1))
         }
         return due.map { Timestamp(milliseconds: $0) }
     }
@@ -42,8 +52,12 @@ package struct LogSummary: Equatable, Sendable {
         for value in [
             startOffset.value, endOffset.value, sizeBytes, Int64(segmentCount), firstSegmentBytes,
             firstSegmentTime,
-            activeBaseOffset.value, activeCreatedAt, producersTouchedAt,
+            activeBaseOffset.value, activeCreatedAt,
         ] { output.put(zigzag: value) }
+        output.put(producers) { output, producer in
+            output.put(zigzag: producer.id)
+            output.put(zigzag: producer.touchedAt)
+        }
         output.put(epochs.entries) { output, entry in
             output.put(zigzag: entry.epoch.value)
             output.put(zigzag: entry.startOffset.value)
@@ -55,7 +69,10 @@ package struct LogSummary: Equatable, Sendable {
         (sizeBytes, segmentCount) = try (input.zigzag64(), input.zigzag32())
         (firstSegmentBytes, firstSegmentTime) = try (input.zigzag64(), input.zigzag64())
         activeBaseOffset = Offset(try input.zigzag64())
-        (activeCreatedAt, producersTouchedAt) = try (input.zigzag64(), input.zigzag64())
+        activeCreatedAt = try input.zigzag64()
+        producers = try input.array { input throws(FieldError) in
+            try Producer(id: input.zigzag64(), touchedAt: input.zigzag64())
+        }
         var epochs = LeaderEpochs()
         for _ in 0..<(try input.count(itemBytesMin: 2)) {
             _ = try epochs.assign(LeaderEpoch(input.zigzag32()), startOffset: Offset(input.zigzag64()))
@@ -84,6 +101,8 @@ package struct LogSummary: Equatable, Sendable {
         (segmentCount, epochs) = (Int32(log.segmentCount), log.sequencer.epochs)
         (firstSegmentBytes, firstSegmentTime) = (first.size, RetentionPolicy.newestTime(of: first))
         (activeBaseOffset, activeCreatedAt) = (active.baseOffset, active.createdAt.milliseconds)
-        producersTouchedAt = log.sequencer.producers.lastTouchedAt
+        producers = log.sequencer.producers.states.map { Producer(id: $0, touchedAt: $1.touchedAt) }.sorted {
+            $0.id < $1.id
+        }
     }
 }

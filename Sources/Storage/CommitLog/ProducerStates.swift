@@ -211,16 +211,15 @@ struct ProducerStates: Equatable, Sendable {
         return states.count < before
     }
 
-    /// -1 without producers.
-    var lastTouchedAt: Int64 { states.values.lazy.map { max(0, $0.touchedAt) }.max() ?? -1 }
-
     /// A snapshot has no append times or marker offsets, and may hold producers that have expired since.
-    mutating func reopened(touchedAt: Int64, endOffset: Offset) {
-        if touchedAt < 0 { states = [:] }
-        for index in states.indices {
-            states.values[index].touchedAt = touchedAt
+    mutating func reopened(with producers: [LogSummary.Producer], endOffset: Offset) {
+        let stored = exchange(&states, with: [:])
+        for producer in producers {
+            guard var state = stored[producer.id] else { continue }
+            state.touchedAt = producer.touchedAt
             // A verification that began before the last marker must not count (KIP-890).
-            if states.values[index].coordinatorEpoch >= 0 { states.values[index].lastMarker = endOffset.value - 1 }
+            if state.coordinatorEpoch >= 0 { state.lastMarker = endOffset.value - 1 }
+            states[producer.id] = state
         }
     }
 

@@ -29,8 +29,8 @@ extension Recovery {
             case .batch(let header):
                 if let expected = expectedLast, expected != header.lastOffset { return .indexDamaged }
                 expectedLast = nil
-                // Here an entry should stand: the index was cut.
-                if segment.bytesSinceEntry > log.config.indexIntervalBytes { return .indexDamaged }
+                // Here an entry should stand: the index was cut. Or the interval has changed, which must not make an append scan a closed log.
+                if segment.bytesSinceEntry > log.config.indexIntervalBytes, !start.requiresExactRange { return .indexDamaged }
                 segment.bytesSinceEntry += header.sizeInBytes
                 segment.tailTimestamp = max(segment.tailTimestamp, header.maxTimestamp)
                 position += Int64(header.sizeInBytes)

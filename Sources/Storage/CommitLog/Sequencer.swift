@@ -174,7 +174,7 @@ struct Sequencer {
     /// Restores what the files of a closed log lack, or hold without a checksum.
     mutating func reopened(_ summary: LogSummary) {
         setEpochs(summary.epochs, changedFrom: startOffset)
-        producers.reopened(touchedAt: summary.producersTouchedAt, endOffset: endOffset)
+        producers.reopened(with: summary.producers, endOffset: endOffset)
     }
 
     mutating func releaseBuffers() { undo = [] }

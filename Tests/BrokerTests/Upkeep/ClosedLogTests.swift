@@ -63,6 +63,24 @@ struct ClosedLogTests {
                 == harness.disks[0].bytes(of: Self.segment))
     }
 
+    @Test func `a queued response keeps its file for ten minutes`() throws {
+        let read = try partition.read(
+            from: 0, maxBytes: 1000, minOneBatch: true, isolation: .logEnd, currentEpoch: .unknown)
+        let slice = try #require(try read.lookUp?.run(mayWait: true))
+        wait(minutes: 10)
+        #expect(try slice.readBytes(from: harness.disks[0]) == harness.disks[0].bytes(of: Self.segment))
+        wait(minutes: 8)
+        #expect(try reader.isClosed)
+    }
+
+    @Test func `a disk error fails the directory, and does not count as corruption`() throws {
+        harness.disks[0].fail(.open, with: .io(13))
+        #expect(throws: LogError.self) { try reader.batches(from: 0, maxBytes: 1000) }
+        harness.advance(milliseconds: 1000)
+        #expect(
+            harness.hasLine("A log directory failed") && !harness.hasLine("A closed log cannot be opened"))
+    }
+
     @Test func `a log stays open while it is read`() throws {
         for _ in 0..<20 {
             var lookUp = try reader.timeLookUp(atOrAfter: 0, bound: 5)
@@ -133,7 +151,7 @@ struct ClosedLogTests {
     @Test func `opening does not postpone a roll`() throws {
         #expect(try harness.alter(2, "t", [("segment.ms", 0, "1800000")]).errorCode == 0)
         for _ in 0..<4 {
-            _ = try reader.batches(from: 0, maxBytes: 1000)
+            try partition.openLog()
             wait(minutes: 7)
         }
         #expect(harness.disks[0].exists("t-0/00000000000000000005.log"))

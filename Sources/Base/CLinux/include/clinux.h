@@ -80,7 +80,7 @@ int nt_open_read_only(const char *path);
 int nt_open_directory(const char *path);
 /// The file's inode number, and its birth time in nanoseconds (0 where that is not recorded). 0, or -1 with errno.
 int nt_file_origin(const char *path, uint64_t *inode, uint64_t *birth);
-/// A hash of the names, inodes, sizes and modification times of a directory's entries. 0, or -1.
+/// A hash of the names, inodes, owners, modes, sizes and modification times of a directory's entries. 0, or -1.
 int nt_directory_fingerprint(const char *path, uint64_t *fingerprint);
 int nt_fallocate_keep_size(int fd, int64_t position, int64_t count);
 int nt_syncfs(int fd);

@@ -20,12 +20,15 @@ final class ClosedLogMonitor {
     }
 
     private let loop: ControlEnvironment
+    private let disks: DiskMonitor
     private let losses: LostReplicas
     /// Indexes of log directories.
     private var flushing: Set<Int> = []
     private var isEnabled: Bool = false
 
-    init(loop: ControlEnvironment, losses: LostReplicas) { (self.loop, self.losses) = (loop, losses) }
+    init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
+        (self.loop, self.disks, self.losses) = (loop, disks, losses)
+    }
 
     /// With few replicas, the memory is not worth a slower first append.
     /// - Returns: whether logs are closed.
@@ -44,8 +47,12 @@ final class ClosedLogMonitor {
     func tick() {
         update(replicaCount: loop.upkeep.count)
         for (index, directory) in loop.directories.enumerated() {
-            for (partition, reason) in directory.disk.unopenable.take() {
-                losses.replaceUnopenable(partition, reason: reason)
+            for (partition, error) in directory.disk.unopenable.take() {
+                if case .disk(let cause) = error {
+                    disks.failed(directory.disk, cause)
+                } else {
+                    losses.replaceUnopenable(partition, reason: "\(error)")
+                }
             }
             guard !directory.isOffline, let table = directory.disk.closedLogs, table.hasUnwritten,
                 flushing.insert(index).inserted

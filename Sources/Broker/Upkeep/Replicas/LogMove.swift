@@ -168,6 +168,8 @@ final class LogMove: Work, @unchecked Sendable {
 
     private func next(_ reader: LogReader) throws(LogError) -> [UInt8] {
         do throws(LogError) {
+            // Otherwise the control loop would open an empty log, when it releases it.
+            if reader.isClosed { try partition.openLog() }
             let from = log?.endOffset ?? reader.startOffset
             let bytes = try reader.batches(from: from, maxBytes: Self.chunk)
             // Truncation has left the log ending in a gap. The move starts again, and succeeds once the log has grown.

@@ -104,12 +104,12 @@ final class UpkeepRound: Work, @unchecked Sendable {
     }
 
     private func applyRetention(to partition: Partition) {
-        if let status = partition.storage.statusIfClosed(now: now), status.nextRetention.map({ $0 > now }) ?? true {
-            return sights.append((partition, status))
-        }
         // A follower deletes only what its leader has deleted, whatever its own clock and settings say. But a broker
         // whose disk is too full for the metadata log must free space before it can follow a leader again.
         let decides = partition.isLed || partition.isSuspended && partition.disk.standing == .full
+        if !partition.storage.needsRetention(appliesPolicy: decides, now: now), let status = partition.storage.statusIfClosed(now: now) {
+            return sights.append((partition, status))
+        }
         let scope = PartitionStorage.RetentionScope(at: expiryTime, expiryEnd: decides ? expiryEnd(of: partition) : Offset(.max), appliesPolicy: decides)
         if let start = attempt(try partition.storage.startAfterRetention(scope)) ?? nil {
             // Without room for it retention goes on: it makes some.
