@@ -12,7 +12,7 @@ extension BrokerStart {
     /// - Throws: when another directory has the metadata log, or none has it and there are partitions and no other broker to fetch it from.
     static func checkMetadataPlace(_ disks: [any Disk], isAlone: Bool) throws(StartError) {
         let log = TopicPartition.clusterMetadata.description
-        guard let first = disks.first else { return }
+        guard let first = disks.first, !first.exists(log) else { return }
         do throws(DiskError) {
             if try first.list("").contains(where: { $0.name == log }) { return }
         } catch {

@@ -108,6 +108,7 @@ package final class Checkpoints: Sendable {
             // High watermarks and start offsets are evidence of loss, which an unreadable file must not erase.
             guard intact.contains(kind) || kind == .recoveryPoint else { continue }
             for partition in known.rows.keys { known.rows[partition]!.marks[kind] = nil }
+            known.rows.reserveCapacity(tables[index].count)
             for (partition, offset) in tables[index] {
                 known.rows[partition, default: Row(topicID: .zero)].marks[kind] = offset
             }

@@ -41,13 +41,15 @@ package enum DirectoryOwnership {
             return "it holds a KRaft metadata log"
         }
         // Earlier releases took over Kafka's further log directories, and left the following in place.
-        let entries = try disk.list("")
-        if entries.contains(where: isOnlyOurs) { return nil }
-        for entry in entries where ["bootstrap.checkpoint", "cleaner-offset-checkpoint"].contains(entry.name)
-        {
-            return "it holds \(entry.name)"
-        }
-        return properties.contains(where: isJavaDateComment) ? "its meta.properties was written by Java" : nil
+        let evidence =
+            ["bootstrap.checkpoint", "cleaner-offset-checkpoint"].first(where: disk.exists).map {
+                "it holds \($0)"
+            }
+            ?? (properties.contains(where: isJavaDateComment)
+                ? "its meta.properties was written by Java" : nil)
+        // A listing of many partitions is slow, so it comes last.
+        guard let evidence, try !disk.list("").contains(where: isOnlyOurs) else { return nil }
+        return evidence
     }
 
     /// `#Tue Mar 03 10:15:00 UTC 2026`

@@ -71,6 +71,7 @@ final class PartitionLoader {
         }
         unchanged = []
         let results = recovery.run(jobs)
+        loop.upkeep.reserveCapacity(jobs.count(where: \.isHere))
         for (index, job) in jobs.enumerated() {
             let outcome = results.take(index)
             losses.logOpened(job, outcome)

@@ -117,6 +117,8 @@ final class Upkeep {
         partition.noteChange()
     }
 
+    func reserveCapacity(_ count: Int) { entries.reserveCapacity(count) }
+
     func remove(_ partition: Partition) {
         guard entries[partition.key]?.partition === partition else { return }
         let entry = entries.removeValue(forKey: partition.key)!
