@@ -129,7 +129,8 @@ package final class Simulation {
     private func serveKafka() {
         let since = world.now
         let produces = options.workload.kafka.produces
-        demand("every Kafka client is served", withinMs: 30_000) {
+        // A client draws its next operation after each pause.
+        demand("every Kafka client is served", withinMs: max(30_000, 200 * Int64(options.workload.kafka.pauseMs))) {
             cluster.kafkaClients.filter(\.isPlain).allSatisfy { client in
                 client.decidedAt.map { $0 > since } ?? false
                     && (!produces || client.producedAt.map { $0 > since } ?? false)

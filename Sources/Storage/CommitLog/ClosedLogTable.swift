@@ -104,7 +104,7 @@ package final class ClosedLogTable: Sendable {
             start.recoveryPoint ?? 0 == summary.endOffset && start.logStartOffset ?? 0 <= summary.startOffset
             && max(highWatermark, start.durableOffset ?? 0) <= summary.endOffset
 
-        guard isCurrent else { return nil }
+        guard isCurrent || Canary.trustsOutdatedSummary.isChosen else { return nil }
         summary.limitTimes(to: now)
         return ClosedLog(summary, config: config, in: self)
     }
