@@ -99,14 +99,14 @@ package final class ControlLoop {
         loop.isStopped = true
         services.provisioner.stop()
         services.mover.stop()
- services.closedLogs.stop()
+        services.closedLogs.stop()
         services.lifecycle.closeLogs()
     }
 
     private func tick() {
         services.disks.tick()
         services.tails.tick()
- services.closedLogs.tick()
+        services.closedLogs.tick()
         if loop.phase == .serving {
             services.initialTopics.create()
             services.scrubber.tick()

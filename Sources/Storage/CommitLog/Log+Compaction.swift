@@ -22,8 +22,8 @@ extension Log {
         }
         if try planner.mustRoll() { try rollNow(now) }
         let need = try planner.need(settled: settled)
- if case .plan = need { compaction.roundPlanned() }
- return need
+        if case .plan = need { compaction.roundPlanned() }
+        return need
     }
 
     /// Whether an expired tombstone or marker waits for another replica.
