@@ -70,3 +70,18 @@ def test_a_closed_leader_that_lost_its_files_is_copied_again(cluster):
     assert logged(leader, "A closed log cannot be opened")
     eventually(lambda: segment.exists() and segment.read_bytes() == stored, timeout=40, what="a new copy")
     cluster.wait_in_sync()
+
+
+def test_a_start_notices_that_a_closed_segment_was_shortened(cluster):
+    cluster.wait_in_sync()
+    server = cluster.servers[0]
+    directory = server.partition_directory("t", 0)
+    eventually(lambda: list(directory.glob("*.snapshot")), timeout=30, what="a checkpoint")
+    wait_closed(cluster)
+    server.stop()
+    segment = next(directory.glob("*.log"))
+    stored = segment.read_bytes()
+    segment.write_bytes(stored[:-20])
+    server.start()
+    eventually(lambda: logged(server, "may have lost records", "topic=t", "partition=0"), what="the warning")
+    eventually(lambda: segment.exists() and segment.read_bytes() == stored, timeout=40, what="a new copy")
