@@ -63,6 +63,7 @@ let modules: [Module] = [
     Module(layer: .base, name: "CCrypto", kind: .system(pkgConfig: "libcrypto", apt: "libssl-dev")),
     Module(layer: .base, name: "CEvent", kind: .system(pkgConfig: "libevent_extra", apt: "libevent-dev")),
     Module(layer: .base, name: "CJansson", kind: .system(pkgConfig: "jansson", apt: "libjansson-dev")),
+    Module(layer: .base, name: "CExpat", kind: .system(pkgConfig: "expat", apt: "libexpat1-dev")),
     Module(layer: .base, name: "Ports"),
     Module(layer: .base, name: "Cryptography", optimization: .size, uses: ["Vocabulary", "CCrypto"]),
 
@@ -121,6 +122,7 @@ let modules: [Module] = [
     Module(layer: .host, name: "Platform", optimization: .size, uses: ["Vocabulary", "CLinux"], packages: ["Logging"]),
     Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "CCrypto", "CSSL"]),
+    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "CJansson", "Platform", "TLS"]),
     Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
          packages: ["Logging"]),
     Module(layer: .host, name: "Server", optimization: .off,
@@ -181,6 +183,7 @@ let tests: [(name: String, uses: [String])] = [
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
     ("TLSTests", ["TLS", "Vocabulary"]),
+    ("ObjectStoresTests", ["ObjectStores", "Ports", "Cryptography", "Platform", "TLS", "Vocabulary"]),
     ("HostTests", ["Platform", "TLS", "Cryptography", "Authentication", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
 ]
 

@@ -1,0 +1,52 @@
+import Glibc
+import Ports
+
+/// The shared AWS configuration and credentials files.
+struct Profiles {
+    let selected: String
+    private var sections: [String: [String: String]] = [:]
+
+    init(environment: [String: String]) throws(ObjectError) {
+        selected = environment["AWS_PROFILE"] ?? "default"
+        for (variable, name) in [
+            ("AWS_CONFIG_FILE", "config"), ("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
+        ] {
+            guard let path = environment[variable] ?? environment["HOME"].map({ "\($0)/.aws/\(name)" }) else {
+                continue
+            }
+            // A service often has no access to its home directory.
+            if access(path, R_OK) != 0, errno == ENOENT || environment[variable] == nil { continue }
+            add(try OpenFile.text(at: path), isConfig: name == "config")
+        }
+    }
+
+    subscript(name: String) -> [String: String]? { sections[name] }
+
+    var region: String {
+        self[selected]?["region"].flatMap { S3Settings.isRegion($0) ? $0 : nil } ?? "us-east-1"
+    }
+
+    private mutating func add(_ text: String, isConfig: Bool) {
+        var section: String?
+        var outerIndent = Int.max
+        for raw in text.split(whereSeparator: \.isNewline) {
+            let line = Text.trimmed(raw)
+            if line.hasPrefix("#") || line.hasPrefix(";") { continue }
+            if line.hasPrefix("[") {
+                var name = Text.trimmed(line.dropFirst().prefix { $0 != "]" })
+                if isConfig, name != "default" {
+                    name = name.hasPrefix("profile ") ? Text.trimmed(name.dropFirst(8)) : ""
+                }
+                (section, outerIndent) = (name, .max)
+                sections[name] = sections[name] ?? [:]
+            } else if let section, let equals = line.firstIndex(of: "=") {
+                // Deeper lines are the nested settings of a service.
+                let indent = raw.prefix(while: \.isWhitespace).count
+                if indent > outerIndent { continue }
+                outerIndent = indent
+                let value = Text.trimmed(line[equals...].dropFirst())
+                if !value.isEmpty { sections[section]?[Text.trimmed(line[..<equals]).lowercased()] = value }
+            }
+        }
+    }
+}

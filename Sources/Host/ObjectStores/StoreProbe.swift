@@ -1,0 +1,26 @@
+import Cryptography
+package import Ports
+
+/// Checks that a store allows every operation that the broker needs.
+package enum StoreProbe {
+    /// Blocks.
+    package static func run(_ settings: StoreSettings) throws(ObjectError) {
+        let store = PooledObjectStore(settings)
+        defer { store.stop() }
+        let prefix = "probe/\(Text.hex(Entropy.system.bytes(16)))/"
+        let (key, bytes) = (prefix + "object", Entropy.system.bytes(256))
+        _ = try store.run(ObjectRequest(.put(key, bytes)))
+        let reading = Result { () throws(ObjectError) in
+            guard try store.run(ObjectRequest(.get(key, 16..<48))).bytes == Array(bytes[16..<48]) else {
+                throw ObjectError(.corrupt, "the store returned the wrong bytes for \(key)")
+            }
+            guard try store.run(ObjectRequest(.list(prefix: prefix, after: nil))).keys == [key] else {
+                throw ObjectError(
+                    .refused, "the store does not list \(key); use one with consistent listings")
+            }
+        }
+        let deletion = Result { () throws(ObjectError) in try store.run(ObjectRequest(.delete([key]))) }
+        try reading.get()
+        _ = try deletion.get()
+    }
+}

@@ -1,0 +1,25 @@
+package import Ports
+
+/// Where the object store is, and how to reach it. Validation does no I/O.
+package struct StoreSettings: Sendable {
+    let location: StoreLocation
+    let timeoutMs: Int64
+    /// A directory store fails on invalid S3 settings only if a request names a bucket.
+    let s3: Result<S3Settings, ObjectError>
+
+    /// - Parameter property: returns nil or an empty value for a property that is not set.
+    package init(url: String, property: (String) -> String?, environment: [String: String])
+        throws(ObjectError)
+    {
+        func value(_ name: String) -> String? {
+            property(name).map { Text.trimmed($0) }.flatMap { $0.isEmpty ? nil : $0 }
+        }
+        location = try StoreLocation(url)
+        guard let timeout = Int32(value("remote.storage.request.timeout.ms") ?? "30000"), timeout > 0 else {
+            throw ObjectError(.refused, "remote.storage.request.timeout.ms must be from 1 to \(Int32.max)")
+        }
+        timeoutMs = Int64(timeout)
+        s3 = Result { () throws(ObjectError) in try S3Settings(property: value, environment: environment) }
+        if case .bucket = location { _ = try s3.get() }
+    }
+}
