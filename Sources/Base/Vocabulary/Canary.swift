@@ -117,6 +117,20 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case syncsWithoutTail = 55
     /// A start uses a closed log's summary although the log has changed since.
     case trustsOutdatedSummary = 56
+    /// Local retention deletes records that are not uploaded yet.
+    case evictsBeforeUpload = 57
+    /// A manifest is recorded although the upload of an object has failed.
+    case ignoresFailedUploads = 58
+    /// The controller records any upload, also a deposed leader's.
+    case acceptsDeposedUploads = 59
+    /// A replica leads although the bucket has records that it lacks.
+    case leadsBehindBucket = 60
+    /// Commit markers are written while a restore point takes its offsets.
+    case splitsTransactions = 61
+    /// Objects are deleted although a restored cluster holds a lease on them.
+    case ignoresLeases = 62
+    /// Remote reads do not name aborted transactions.
+    case forgetsRemoteAborts = 63
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

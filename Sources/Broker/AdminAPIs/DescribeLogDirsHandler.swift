@@ -44,10 +44,10 @@ package final class DescribeLogDirsHandler: APIHandler {
                 directory.totalBytes, directory.usableBytes, directory.isCordoned
             )
             result.topics = directory.topics.map { name, partitions in
-                Self.topic(name, partitions.map { Self.partition($0.index, bytes: $0.bytes) })
+                Self.topic(name, partitions.map { Self.partition($0) })
             }
             if let (id, lag) = directory.incoming {
-                var future = Self.partition(id.partition, bytes: 0)
+                var future = Self.partition((id.partition, 0, nil))
                 (future.offsetLag, future.isFutureKey) = (lag, true)
                 result.topics.append(Self.topic(id.topic, [future]))
             }
@@ -64,11 +64,12 @@ package final class DescribeLogDirsHandler: APIHandler {
         return topic
     }
 
-    private static func partition(_ index: Int32, bytes: Int64)
+    private static func partition(_ replica: LogDirectoryInventory.Replica)
         -> DescribeLogDirsResponse.DescribeLogDirsPartition
     {
         var partition = DescribeLogDirsResponse.DescribeLogDirsPartition()
-        (partition.partitionIndex, partition.partitionSize) = (index, bytes)
+        (partition.partitionIndex, partition.partitionSize) = (replica.index, replica.bytes)
+        (partition.remoteBytes, partition.uploadLagBytes) = replica.remote ?? (-1, -1)
         return partition
     }
 }

@@ -88,6 +88,7 @@ package enum APITable {
             .control { ListPartitionReassignmentsHandler(loop: $0.loop) },
             .control { ElectLeadersHandler(loop: $0.loop, controller: $0.controller) },
             .control { UnregisterBrokerHandler(loop: $0.loop, controller: $0.controller) },
+            .control { RestoreClusterHandler(loop: $0.loop, controller: $0.controller) },
             .control { UpdateFeaturesHandler(controller: $0.controller) },
 
             .control { DescribeAclsHandler(loop: $0.loop) },

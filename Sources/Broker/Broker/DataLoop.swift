@@ -116,6 +116,8 @@ package final class DataLoop {
             BatchFetcher(loop: loop, peers: services.peers).fetch(
                 partition, at: offset, from: broker, callback)
         case .producerIDs(let ids): services.transactions.producerIDsAllocated(ids)
+        case .holdCommits(let callback): services.transactions.commitHold.begin(callback)
+        case .releaseCommits(let callback): loop.post(callback.mail(services.transactions.commitHold.end()))
         case .coordinatorsMoved:
             services.groups.runtime.leadershipChanged()
             services.transactions.runtime.leadershipChanged()

@@ -111,6 +111,8 @@ package final class QuorumLoop {
         case .request(let request): member.handle(request)
         case .kafka(let request): handlers.execute(request)
         case .znodes(let receive): receive(member.state.coordination)
+        case .copyZnodes(let callback): turn.emit(.post(callback.mail((member.state.coordination, member.state.zxid))))
+        case .importZnodes(let step, let callback): member.importZnodes(step) { [turn] in turn.emit(.post(callback.mail($0))) }
         }
         settle()
     }

@@ -5,6 +5,7 @@ import Messages
 import Metadata
 import Partitions
 import Records
+import RemoteLog
 import Requests
 import Vocabulary
 
@@ -77,9 +78,9 @@ final class LagReader {
         let image = loop.topology.image
         var remote: [BrokerID: [TopicPartition]] = [:]
         for id in partitions {
-            if let (partition, reader) = local(id) {
+            if let (partition, _) = local(id) {
                 gathering.found[id] = Bounds(
-                    topicID: partition.topicID, start: reader.startOffset, end: partition.highWatermark)
+                    topicID: partition.topicID, start: partition.tier.logStart, end: partition.highWatermark)
             } else if let leader = leader(of: id), leader != loop.nodeID {
                 remote[leader, default: []].append(id)
             }
@@ -139,8 +140,12 @@ final class LagReader {
         var (previous, fetchIndex): (TopicPartition?, Int) = (nil, 0)
         for record in records {
             (previous, fetchIndex) = (record.partition, record.partition == previous ? fetchIndex + 1 : 0)
-            if let (_, reader) = local(record.partition) {
-                reads.append((record, reader))
+            if let (partition, reader) = local(record.partition) {
+                if record.offset < reader.startOffset {
+                    gathering.found[record] = remoteTime(at: record.offset, TieredReader(partition, reader))
+                } else {
+                    reads.append((record, reader))
+                }
             } else if let leader = leader(of: record.partition), leader != loop.nodeID,
                 fetchIndex < Self.fetchesPerLeaderMax
             {
@@ -157,6 +162,16 @@ final class LagReader {
             gathering.found.merge(work.found) { $1 }
             gathering.end()
         }
+    }
+
+    /// Does not wait for the bucket: a later round finds the batch in the cache.
+    private func remoteTime(at offset: Offset, _ reader: TieredReader) -> Timestamp? {
+        let read = { (objects: RemoteObjects) throws(RemoteError) in
+            try reader.remote(at: offset, objects)?.batches(from: offset, maxBytes: 1).bytes ?? []
+        }
+        if let bytes = try? read(loop.remote.makeObjects()) { return firstTime(in: bytes) }
+        loop.remote.run(read) { _ in }
+        return nil
     }
 
     private func fetch(

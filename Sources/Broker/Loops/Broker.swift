@@ -25,6 +25,7 @@ package final class Broker: Sendable {
     package let admin = AdminDesk()
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
+    package var remote: RemoteStorage { metrics.remote }
     package let quotas: QuotaBuckets
     package let fetchSessionSlots: FetchSessionSlots
     package let startupSecurity: StartupSecurity = StartupSecurity()

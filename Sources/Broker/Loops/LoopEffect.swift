@@ -1,4 +1,5 @@
 package import Partitions
+package import Ports
 package import Vocabulary
 
 /// What a loop wants of its host.
@@ -8,6 +9,8 @@ package enum LoopEffect: Sendable {
     /// A hint: these bytes may go to the disk by and by.
     case writeBack(FileRange)
     case work(WorkRequest)
+    /// The host posts what the closure makes of the result.
+    indirect case object(ObjectRequest, @Sendable (ObjectResult) -> Mail)
     case log(LogLine)
     /// Connects to a peer. Not for the control loop, which has no connections.
     case dial(Dial)

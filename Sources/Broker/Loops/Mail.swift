@@ -41,6 +41,10 @@ package enum DataMessage: LoopMessage {
     case shareOut
     /// For the loop that has a share group's partitions.
     case share(any ShareMessage)
+    /// For a restore point. The callback receives the number of transaction shards that have no commit in progress.
+    case holdCommits(LoopCallback<Int>)
+    /// The callback receives whether every commit since `holdCommits` was held back.
+    case releaseCommits(LoopCallback<Bool>)
 }
 
 /// The messages are defined in `ShareAPIs`, which is above this module.
@@ -92,6 +96,10 @@ package enum QuorumMessage: LoopMessage {
     case kafka(RoutedRequest)
     /// Passes the znodes to the HTTP API. Copying them takes constant time, and it reads them on its own thread.
     case znodes(@Sendable (Coordination) -> Void)
+    /// The same for another loop, with the zxid.
+    case copyZnodes(LoopCallback<(Coordination, Int64)>)
+    /// For a restore. The callback receives why the step failed, or nil.
+    case importZnodes(ImportStep, LoopCallback<String?>)
 }
 
 /// A message with the loop that it is for. Travels through that loop's mailbox.

@@ -175,6 +175,7 @@ package final class Metrics: Sendable {
     private let coordinatorCounters = Mutex<[Int: CoordinatorCounters]>([:])
     private let lags = Mutex<[Int: [GroupLag]]>([:])
     private let offsetMemory: CoordinatorMemory
+    package let remote: RemoteStorage = RemoteStorage()
     private let quorumGauges = Mutex(QuorumGauges())
 
     package let topicTraffic = TopicTraffic()

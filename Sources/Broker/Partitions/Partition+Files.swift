@@ -154,6 +154,7 @@ extension Partition {
                 result.followers = standing.takeGrowthLoops()
                 needsWatch = standing.beginWatch()
             }
+            result.startOffset = standing.tier.logStart(local: result.startOffset)
             (result.highWatermark, result.cuts) = (standing.highWatermark, standing.cuts)
             result.wentOffline = standing.reader == nil
             if awaits, standing.isAwaited(logEnd: end) { standing.waitingLoops |= loop.bit }

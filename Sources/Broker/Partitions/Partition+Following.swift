@@ -109,6 +109,8 @@ extension Partition {
         case copy(RemovalHistory.Source, from: Offset, stores: Bool)
         /// An unfinished copy continues from a leader that has every tombstone and marker it lacks.
         case abandonCopy
+        /// The bucket has the records that these producers have written.
+        indirect case resume(after: ProducerTracker)
     }
 
     /// The records at the end of a follower's log that its leader does not have.
@@ -185,6 +187,7 @@ extension Partition {
                     try log.truncate(to: offset, now: now)
                 case .beginAnew(let start): try log.truncateFully(startAt: start, now: now)
                 case .beginAt(let start): try log.deleteRecordsDurably(before: min(start, log.endOffset), now: now)
+                case .resume(let producers): if end <= producers.offset { try log.resume(after: producers, now: now) }
                 case .restart(let start, let batches): try log.restart(at: start, with: batches, now: now)
                 case .copy(let source, let start, let stores): try log.beginCopy(of: source, at: start, stores: stores, now: now)
                 case .abandonCopy: do throws(DiskError) { try log.abandonCopy(now: now) } catch { throw .disk(error) }
@@ -207,7 +210,7 @@ extension Partition {
     private func truncation(of log: Log, by adjustment: Adjustment) -> Truncation? {
         var (from, missingFrom): (Offset, Offset)
         switch adjustment {
-        case .beginAt, .restart, .copy, .abandonCopy: return nil
+        case .beginAt, .restart, .copy, .abandonCopy, .resume: return nil
         case .beginAnew(let start): (from, missingFrom) = (start, start)
         case .cut(let end, let epoch):
             from = Self.commonEnd(log, epoch, end)
@@ -235,7 +238,7 @@ extension Partition {
 }
 
 extension Partition.Standing {
-    fileprivate mutating func endMoved(from end: Offset, of log: Log) {
+    mutating func endMoved(from end: Offset, of log: Log) {
         if log.endOffset == end { return }
         let synced = max(log.syncedOffset, log.startOffset)
         cut(to: log.endOffset, synced: synced)
@@ -254,6 +257,6 @@ extension Partition.Standing {
         let history = reader.history
         return Partition.Place(
             leader: leader, leaderEpoch: leaderEpoch, end: history.endOffset, durable: durable.value,
-            startOffset: reader.startOffset, lastEpoch: history.latestEpoch ?? .unknown, removals: history.removals)
+            startOffset: max(reader.startOffset, tier.leaderStart), lastEpoch: history.latestEpoch ?? .unknown, removals: history.removals)
     }
 }

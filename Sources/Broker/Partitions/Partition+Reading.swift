@@ -1,4 +1,5 @@
 package import CommitLog
+package import Metadata
 import Ports
 import Synchronization
 package import Vocabulary
@@ -25,6 +26,8 @@ extension Partition {
         package var preferredReplica = BrokerID.none
         /// What lies there makes no sense.
         package var isDamaged = false
+        /// The records are in the bucket: see `TieredReader`.
+        package var isRemote = false
         /// For followers.
         package var removals: RemovalNotice?
         /// Set when the reader's last epoch is not ours: where the common history ends (KIP-595).
@@ -57,7 +60,42 @@ extension Partition {
         currentEpoch: LeaderEpoch, lastFetchedEpoch: LeaderEpoch = .unknown, followerWillDo: Bool = false,
         requiresISR: Bool = false
     ) -> Read {
+        var hasRemoteLog = false
+        var read = readLocal(offset, maxBytes, minOneBatch, isolation, currentEpoch, lastFetchedEpoch, followerWillDo, requiresISR, &hasRemoteLog)
+        // Followers replicate the local log only.
+        if hasRemoteLog || read.error == .offsetOutOfRange, isolation != .logEnd { includeRemoteLog(in: &read, from: offset, currentEpoch) }
+        return read
+    }
+
+    private func includeRemoteLog(in read: inout Read, from offset: Offset, _ currentEpoch: LeaderEpoch) {
+        let tier = tier.state
+        if let log = logBeingRestored(currentEpoch: currentEpoch), offset < log.manifest?.stableEnd ?? 0 {
+            read = Read()
+            (read.highWatermark, read.lastStableOffset, read.startOffset) = (log.requiredEnd, log.requiredEnd, log.requiredEnd)
+        }
+        guard case let localStart = read.startOffset, localStart >= 0 else { return }
+        read.startOffset = tier.logStart(local: localStart)
+        if offset < read.startOffset {
+            (read.error, read.slice, read.lookUp) = (.offsetOutOfRange, nil, nil)
+        } else if offset < localStart {
+            (read.error, read.isRemote, read.bound) = (.none, true, localStart)
+        }
+    }
+
+    /// The remote log, while this broker is elected and still downloads it.
+    package func logBeingRestored(currentEpoch: LeaderEpoch) -> RemoteLogState? {
+        standing.withLock {
+            $0.tier.isRestoring && $0.reader != nil && !$0.isSuspended && (currentEpoch == .unknown || currentEpoch == $0.leaderEpoch) ? $0.tier.log : nil
+        }
+    }
+
+    @inline(__always)
+    private func readLocal(
+        _ offset: Offset, _ maxBytes: Int, _ minOneBatch: Bool, _ isolation: Isolation, _ currentEpoch: LeaderEpoch,
+        _ lastFetchedEpoch: LeaderEpoch, _ followerWillDo: Bool, _ requiresISR: Bool, _ hasRemoteLog: inout Bool
+    ) -> Read {
         let (refusal, reader, highWatermark, leaderEpoch) = standing.withLock {
+            hasRemoteLog = $0.tier.isUsed
             let acceptsFollower = followerWillDo && ($0.isInSync || !requiresISR)
             return ($0.refusal(id, epoch: currentEpoch, followerWillDo: acceptsFollower), $0.reader, $0.highWatermark, $0.leaderEpoch)
         }
@@ -146,7 +184,7 @@ extension Partition {
             guard let reader = standing.reader else { invariantFailed("the leader replica of \(id) has no log") }
             return .success(
                 Bounds(
-                    startOffset: reader.startOffset, highWatermark: standing.highWatermark,
+                    startOffset: standing.tier.logStart(local: reader.startOffset), highWatermark: standing.highWatermark,
                     leaderEpoch: standing.leaderEpoch, reader: reader, isBehindItsPast: standing.isBehindItsPast))
         }
         return try outcome.get()
@@ -165,9 +203,11 @@ extension Partition {
 
 extension Partition.Bounds {
     /// The epoch of the first record, or of the one that will be it.
-    package var startEpoch: LeaderEpoch {
+    package var startEpoch: LeaderEpoch { epoch(at: startOffset) }
+
+    package func epoch(at offset: Offset) -> LeaderEpoch {
         let history = reader.history
-        return startOffset < history.endOffset ? history.epoch(at: startOffset) ?? .unknown : leaderEpoch
+        return offset < history.endOffset ? history.epoch(at: offset) ?? .unknown : leaderEpoch
     }
 }
 

@@ -59,6 +59,7 @@ extension Partition {
         private(set) var isSuspended = false
         /// The control loop checks the ISR for stalls.
         var isWatched = false
+        var tier = TierState()
 
         init(
             role: Role, reader: LogReader?, highWatermark: Offset, durable: Offset = 0, writeCaching: Bool, inSyncMin: Int = 1
@@ -98,8 +99,12 @@ extension Partition {
             (uncleanEpoch, unverifiedEpoch) = (state.uncleanEpoch, state.unverifiedEpoch)
             let isNewTerm = state.leaderEpoch > leaderEpoch
             leaderEpoch = max(leaderEpoch, state.leaderEpoch)
-            guard state.leader == broker else {
-                let next = Role.follower(of: state.leader)
+            let isElected = state.leader == broker && (role != .leader || isNewTerm)
+            tier.isRestoring = isElected && (tier.isRestoring && !isNewTerm || reader.map { tier.isAhead(of: $0, electedIn: state) } == true)
+            // The same state is applied again after the restore.
+            if tier.isRestoring { partitionEpoch -= 1 }
+            guard state.leader == broker, !tier.isRestoring else {
+                let next = Role.follower(of: tier.isRestoring ? .none : state.leader)
                 // Consumers that wait at this follower return to the leader when it leaves the ISR.
                 if role == next, !isNewTerm { return wasInSync && !isInSync ? takeWaiting() : 0 }
                 role = next
@@ -235,6 +240,7 @@ extension Partition {
         /// The log was cut, and what is left of it is in the files.
         mutating func cut(to end: Offset, synced: Offset) {
             durable.limit(to: end)
+            tier.leaderStart = 0
             durable.filesSynced(upTo: synced)
             highWatermark = min(highWatermark, end)
             cuts += 1

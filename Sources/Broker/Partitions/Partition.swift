@@ -34,7 +34,7 @@ package final class Partition: Sendable {
         self.id = id
         self.topicID = topicID
         self.disk = disk
-        let reader = log.reader
+        let (reader, isTiered) = (log.reader, log.config.isTiered)
         let known = min(max(highWatermark, log.startOffset), log.endOffset)
         // What recovery kept is checked, but the disk may not hold it yet.
         let durable = min(max(log.syncedOffset, log.startOffset), log.endOffset)
@@ -43,6 +43,7 @@ package final class Partition: Sendable {
             Standing(
                 role: .follower(of: .none), reader: reader, highWatermark: known, durable: durable, writeCaching: writeCaching,
                 inSyncMin: inSyncMin))
+        standing.withLock { $0.tier.isConfigured = isTiered }
     }
 
     /// The same for a log that stays closed until it is used.
@@ -53,6 +54,7 @@ package final class Partition: Sendable {
             Standing(
                 role: .follower(of: .none), reader: closed.makeReader(), highWatermark: max(highWatermark, closed.summary.startOffset),
                 durable: closed.summary.endOffset, writeCaching: config.writeCaching, inSyncMin: config.minInSyncReplicas))
+        standing.withLock { $0.tier.isConfigured = config.log.isTiered }
         closed.owner = self
     }
 
@@ -151,6 +153,7 @@ package final class Partition: Sendable {
         }
         let mayCache = isWritten.map { $0 || isDurable } ?? false
         return standing.withLock { standing in
+            standing.tier.isConfigured = config.log.isTiered
             let caches = config.writeCaching && (standing.writeCaching || mayCache)
             let wake = standing.configure(writeCaching: caches, inSyncMin: config.minInSyncReplicas)
             return (wake, isWritten != nil && caches == config.writeCaching)

@@ -20,7 +20,7 @@ extension Topology {
                 if found.count == countMax { return found }
                 guard let reader = partition.reader else { continue }
                 found.append(
-                    PartitionNumbers(id: partition.id, start: reader.startOffset, end: partition.highWatermark, logBytes: reader.byteCount))
+                    PartitionNumbers(id: partition.id, start: partition.tier.logStart, end: partition.highWatermark, logBytes: reader.byteCount))
             }
         }
         return found

@@ -181,6 +181,10 @@ package struct PartitionStorage {
             return (.none, status.marks, false)
         }
         return try partition.withLog { log, highWatermark throws(LogError) in
+            let tier = partition.tier.state
+            if tier.holdsCompaction || tier.hasRemoteRecords {
+                return (.none, LogMarks(log, highWatermark: highWatermark), false)
+            }
             let need = try log.compactionNeed(
                 now: now, highWatermark: highWatermark, settled: settled, limit: limit)
             do throws(DiskError) { if storesRemovals { try log.storeRemovals() } } catch {

@@ -1,4 +1,5 @@
 import Consensus
+package import Coordination
 package import Loops
 import Metadata
 import Vocabulary
@@ -60,6 +61,19 @@ extension QuorumMember {
     }
 
     // MARK: - Operators
+
+    /// - Parameter completion: receives why the step failed, or nil.
+    package func importZnodes(_ step: ImportStep, completion: @escaping (String?) -> Void) {
+        let asker = Asker.restore { outcome in
+            switch outcome {
+            case .coordination(.success): completion(nil)
+            case .coordination(.failure(let error)): completion("\(error)")
+            default: completion(QuorumNews.noLeader.message)
+            }
+        }
+        questions.ask(.coordination(.importStep(step, by: .cluster(through: config.nodeID))), for: asker)
+        settle()
+    }
 
     func wishEnded(_ id: UInt64, _ outcome: PeerAnswer.Outcome) {
         if let result = requests.transfers.end(id, outcome, at: turn.now.instant) { tell(.adminEnded(id: id, result)) }

@@ -80,22 +80,25 @@ struct QueueScope {
     var bounds: LogBounds? {
         guard let bounds = try? partition.bounds(currentEpoch: epoch) else { return nil }
         return LogBounds(
-            reader: bounds.reader, start: bounds.startOffset.value, highWatermark: bounds.highWatermark.value,
+            records: TieredReader(partition, bounds.reader), start: bounds.startOffset.value,
+            highWatermark: bounds.highWatermark.value,
             lastStable: bounds.lastStableOffset.value, isHighWatermarkStale: bounds.isBehindItsPast)
     }
 }
 
 struct LogBounds {
-    let reader: LogReader
+    let records: TieredReader
     let start: Int64
     let highWatermark: Int64
     let lastStable: Int64
     /// An earlier leader may have exposed a higher one.
     let isHighWatermarkStale: Bool
 
+    var reader: LogReader { records.local }
+
     /// If that record has been removed, the epoch at the log's start stands in for it.
     func epoch(before offset: Int64) -> Int32 {
         let history = reader.history
-        return (history.epoch(at: Offset(offset - 1)) ?? history.epoch(at: Offset(start)))?.value ?? -1
+        return (history.epoch(at: Offset(offset - 1)) ?? history.epoch(at: reader.startOffset))?.value ?? -1
     }
 }

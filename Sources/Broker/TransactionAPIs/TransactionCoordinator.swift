@@ -37,6 +37,9 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     private unowned let dispatcher: RequestDispatcher
     private lazy var markers: MarkerSender = MarkerSender(
         loop: loop, peers: peers, dispatcher: dispatcher, runtime: runtime)
+    package private(set) lazy var commitHold: CommitHold = CommitHold(loop: loop, runtime: runtime) {
+        [unowned self] in markers.send($0, of: $1)
+    }
     private let producerIDs: ProducerIDs = ProducerIDs()
     private var isRequestingProducerIDs: Bool = false
     /// By caller id.
@@ -165,7 +168,9 @@ package final class TransactionCoordinator: CoordinatorDelegate {
         let (commits, aborts) = machine.takeDecided()
         loop.counters.transactionsCommitted += commits
         loop.counters.transactionsAborted += aborts
-        let (endings, timedOut) = (machine.takeEndings(), machine.takeTimedOut())
+        let (endings, timedOut) = (
+            commitHold.filter(machine.takeEndings(), of: shard), machine.takeTimedOut()
+        )
         if endings.isEmpty { return }
         runtime.afterCommit(of: shard.wholeState) { [unowned self] error in
             guard error == nil else { return }

@@ -1,6 +1,7 @@
 package import Loops
 package import Metadata
 import Partitions
+import RemoteLog
 package import Vocabulary
 
 /// What all parts of the control loop share. Only `ControlLoop` and `BrokerLifecycle` change it.
@@ -21,6 +22,8 @@ package final class ControlEnvironment {
     package let nodeID: BrokerID
     package let turn: LoopTurn
     let work: BackgroundWork
+    let timers: ControlTimers = ControlTimers()
+    let remote: RemoteIO
     let directories: LogDirectories
     /// The local replicas, and when each is due for maintenance.
     let upkeep: Upkeep
@@ -38,6 +41,7 @@ package final class ControlEnvironment {
         nodeID = broker.config.nodeID
         turn = LoopTurn(now: now, clock: broker.clock)
         work = BackgroundWork(loop: .control, turn: turn)
+        remote = RemoteIO(loop: .control, broker: broker, turn: turn, work: work, schedule: timers.schedule)
         self.directories = LogDirectories(directories)
         configs = TopicConfigs(
             EffectiveConfigs(image: image, broker: nodeID, staticProperties: broker.config.properties))
@@ -60,6 +64,11 @@ package final class ControlEnvironment {
             to: configs.integer(ofBroker: "follower.replication.throttled.rate", else: .max))
         throttles.logDirectories.limit(
             to: configs.integer(ofBroker: "replica.alter.log.dirs.io.max.bytes.per.second", else: .max))
+        broker.remote.copyRate.limit(to: configs.remote.copyBytesPerSecond)
+        broker.remote.fetchRate.limit(
+            to: configs.integer(ofBroker: "remote.log.manager.fetch.max.bytes.per.second", else: .max))
+        broker.remote.cache.limit(
+            to: Int(configs.integer(ofBroker: "remote.storage.cache.bytes", else: 64 << 20)))
         directories.cordon(configs.list(ofBroker: "cordoned.log.dirs"))
     }
 
@@ -70,6 +79,10 @@ package final class ControlEnvironment {
     package func log(_ level: LogLine.Level, _ message: String, _ fields: [(key: String, value: String)] = [])
     {
         turn.log(level, message, fields)
+    }
+
+    func after(ms: Int64, _ action: @escaping () -> Void) {
+        timers.schedule(now.adding(milliseconds: ms), action)
     }
 
     /// - Parameter loops: the mask that a method of `Partition` returned.

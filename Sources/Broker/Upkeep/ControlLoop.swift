@@ -22,7 +22,7 @@ package final class ControlLoop {
         makeHandlers: (ControlServices) -> (RoutedRequest) -> Void
     ) {
         loop = ControlEnvironment(broker: broker, directories: directories, now: now)
-        services = ControlServices(loop: loop, inParallel: inParallel)
+        services = ControlServices(loop: loop, seed: seed, inParallel: inParallel)
         execute = makeHandlers(services)
         services.lifecycle.register(directories, seed: seed)
     }
@@ -51,7 +51,7 @@ package final class ControlLoop {
         case .segmentUnreadable(let disk, let file): services.scrubber.segmentUnreadable(file, on: disk)
         case .suspected(let partition, let offset): services.scrubber.suspect(partition, from: offset)
         case .retentionPermitted(let partition, let end):
-            loop.upkeep.permitRetention(in: partition, upTo: end)
+            if partition.tier.isTiered { services.tiering.retention.trim(partition, to: end) } else { loop.upkeep.permitRetention(in: partition, upTo: end) }
         case .replicaCorrupt(let partition): services.losses.replaceCorruptLeader(partition)
         case .truncationRefused(let partition, let epoch):
             services.losses.truncationRefused(by: partition, epoch: epoch)
@@ -76,12 +76,15 @@ package final class ControlLoop {
         services.storage.refreshIfDue()
         services.mover.advance()
         services.deleter.advance()
-        services.syncer.advance()
+        loop.timers.fire(at: now.instant)
+services.tiering.advance()
+services.syncer.advance()
         if services.topics.hasChanges { return now.instant }
         let hasRetries = services.roles.hasRetries || services.provisioner.hasRetries
         return [
             services.controller.nextDeadline, services.mover.resumesAt, services.deleter.nextWake,
             services.losses.nextReport, services.provisioner.nextWake, services.isrMonitor.nextWake,
+loop.timers.nextWake, services.tiering.nextWake,
             hasRetries ? now.instant.adding(milliseconds: BusyPartitions.retryMs) : services.syncer.retryAt,
         ].reduce(loop.upkeep.nextTick, Instant.earliest)
     }
@@ -149,7 +152,8 @@ package final class ControlLoop {
             reconfigure()
             services.reconciler.noteDefaultsChanged()
         }
-        services.reconciler.noteChanges(records)
+        services.tiering.noteChanges(records)
+services.reconciler.noteChanges(records)
         services.losses.noteChanges(records)
         imageChanged()
         // Last, so that new leaders do not wait for it.
@@ -162,7 +166,8 @@ package final class ControlLoop {
         if loop.phase == .registering { return }
         loop.broker.topology.update { $0.image = image }
         reconfigure()
-        services.reconciler.noteSnapshot()
+        services.tiering.noteSnapshot()
+services.reconciler.noteSnapshot()
         services.health.checkRoutes()
         services.losses.scanForElections()
         imageChanged()
@@ -213,7 +218,8 @@ extension MetadataRecord {
     fileprivate var changesBrokerConfig: Bool {
         switch self {
         case .configSet(let resource, _, _), .configRemoved(let resource, _): resource.kind == .broker
-        default: false
+        case .featureSet(let name, _): name == MetadataVersion.feature
+default: false
         }
     }
 }

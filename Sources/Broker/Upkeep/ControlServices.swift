@@ -30,14 +30,15 @@ package final class ControlServices {
     let scrubber: LogScrubber
     let cleaner: LogCleaner
     package let deleter: RecordDeleter
+    let tiering: TieredStorage
     private(set) lazy var maintenance: LogMaintenance = LogMaintenance(
-        loop: loop, disks: disks, provisioner: provisioner, isr: isr
+        loop: loop, disks: disks, provisioner: provisioner, isr: isr, tiering: tiering
     ) {
         [unowned self] in publishMetrics()
     }
 
     @_optimize(none)
-    init(loop: ControlEnvironment, inParallel: @escaping ParallelFor) {
+    init(loop: ControlEnvironment, seed: UInt64, inParallel: @escaping ParallelFor) {
         self.loop = loop
         topics = HostedTopics(loop: loop)
         controller = ControllerClient(loop: loop, topics: topics)
@@ -74,7 +75,9 @@ package final class ControlServices {
             deferred: deferredLogs, mover: mover, losses: losses)
         scrubber = LogScrubber(loop: loop, disks: disks, losses: losses)
         cleaner = LogCleaner(loop: loop, topics: topics, disks: disks, mover: mover, scrubber: scrubber)
-        deleter = RecordDeleter(loop: loop, disks: disks)
+        deleter = RecordDeleter(loop: loop, controller: controller, disks: disks)
+        tiering = TieredStorage(
+            loop: loop, topics: topics, controller: controller, roles: roles, disks: disks, seed: seed)
     }
 
     package var inventory: LogDirectoryInventory {

@@ -12,10 +12,12 @@ final class TopicConfigs: Sendable {
     private let producerIDExpirationMs: Int64
     /// What a topic has that says nothing itself; most do not.
     private let plain: TopicConfig
+    let remote: RemoteSettings
 
     init(_ configs: EffectiveConfigs) {
         self.configs = configs
         defaults = configs.topicDefaults()
+        remote = RemoteSettings(configs)
         producerIDExpirationMs = Self.integer(configs, "producer.id.expiration.ms", else: 86_400_000)
         plain = TopicConfig(defaults, producerIDExpirationMs: producerIDExpirationMs)
     }
@@ -38,7 +40,13 @@ final class TopicConfigs: Sendable {
     /// - Parameter image: may be later than the one the defaults are from, as long as those have not changed.
     func config(of topic: String, in image: ClusterImage) -> TopicConfig {
         guard let own = image.configs[.topic(topic)] else { return plain }
-        return TopicConfig(defaults.overridden(by: own), producerIDExpirationMs: producerIDExpirationMs)
+        let settings = defaults.overridden(by: own)
+        var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
+        if remote.isEnabled, TieringConfig.isEnabled(for: topic, in: image) {
+            config.log.tiering = LogConfig.Tiering(
+                localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, uploads: !settings.isRemoteCopyDisabled)
+        }
+        return config
     }
 
     private static func integer(_ configs: EffectiveConfigs, _ name: String, else fallback: Int64) -> Int64 {

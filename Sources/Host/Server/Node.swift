@@ -6,6 +6,7 @@ import Host
 package import Logging
 package import Loops
 import Metadata
+import ObjectStores
 import Partitions
 import Platform
 import Ports
@@ -30,6 +31,7 @@ package final class Node: Sendable {
     private let addresses: String
     private let budget: DescriptorBudget
     private let watcher: ListenerWatcher
+    private let objectStore: PooledObjectStore?
 
     /// Starts everything but what Kafka's clients are served by, which waits for the quorum: `waitUntilReady`.
     /// - Parameter mayMove: takes any port for HTTP and for ZooKeeper's clients when the configured one is in
@@ -64,6 +66,8 @@ package final class Node: Sendable {
         config.quorum.endpoint = Self.endpoints([controller].compactMap { $0 }, open.controllers).first
         let syncNumbers = SyncNumbers()
         var reactorSettings = settings.reactor
+        objectStore = settings.objectStore.map { PooledObjectStore($0) }
+        reactorSettings.objectStore = objectStore
         for material in tls { reactorSettings.tls[material.listener.name] = material.listener }
         let reactor = Reactor(
             settings: reactorSettings, limits: limits, listeners: open.ofDataLoops,
@@ -169,6 +173,7 @@ package final class Node: Sendable {
         settings.saslServices.stop()
         if wasReady { handOver(until: start.adding(milliseconds: graceMs)) }
         let isDone = reactor.finishLoops(by: SystemClock.instant().adding(milliseconds: graceMs)) && reactor.finishControl(by: limit)
+        objectStore?.stop()
         if isDone { waitToLeave(until: min(limit, SystemClock.instant().adding(milliseconds: graceMs))) }
         guard isDone, reactor.finishQuorum(by: limit) else {
             logger.error("The broker did not shut down cleanly; the next start recovers its logs.")

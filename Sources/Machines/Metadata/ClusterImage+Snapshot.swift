@@ -35,7 +35,7 @@ extension ClusterImage {
         if nextProducerID > 0 {
             records.append(.producerIDsAllocated(to: .none, epoch: -1, next: nextProducerID))
         }
-        return records + securitySnapshotRecords
+        return records + securitySnapshotRecords + remote.snapshotRecords
     }
 
     /// The image a snapshot describes.

@@ -47,6 +47,8 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var acls: ACLIndex = ACLIndex()
     package private(set) var clientQuotas: ClientQuotas = ClientQuotas()
     package private(set) var credentials: Credentials = Credentials()
+    /// Empty below `MetadataVersion.tieredStorage`.
+    package private(set) var remote: RemoteImage = RemoteImage()
     /// Of the last transaction applied; -1 before any.
     package private(set) var lastOffset: Offset = -1
 
@@ -61,7 +63,7 @@ package struct ClusterImage: Sendable, Equatable {
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
             a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
             a.credentials == b.credentials, a.controllers == b.controllers, a.demotions == b.demotions,
-            a.lastOffset == b.lastOffset
+            a.remote == b.remote, a.lastOffset == b.lastOffset
         else { return false }
         return true
     }
@@ -124,7 +126,9 @@ package struct ClusterImage: Sendable, Equatable {
     mutating func jump(to offset: Offset) { lastOffset = offset }
 
     mutating func apply(_ record: MetadataRecord) {
+        if remote.schedule.phase != nil { remote = remote.checkingAttempt(after: record) }
         switch record {
+        case .remote(let record): remote = remote.applying(record)
         case .clusterFormatted(let id): clusterID = id
         case .featureSet(let name, let level):
             features[name] = level == 0 ? nil : level
@@ -205,6 +209,7 @@ package struct ClusterImage: Sendable, Equatable {
     private mutating func removeTopic(_ id: TopicID) {
         guard let topic = topics[id] else { invariantFailed("topic id \(id) does not exist") }
         partitions.removeTopic(id)
+        remote = remote.removing(topic)
         topics[id] = nil
         topicIDs[topic.name] = nil
         configs[.topic(topic.name)] = nil

@@ -1,19 +1,30 @@
-// Remote storage of closed segments (KIP-405): accepted and kept.
+// Tiered storage (KIP-405).
 extension ConfigCatalogue {
     @_optimize(none)
     mutating func addBrokerTiers() {
-        addLater([
-            .init(.boolean, "remote.log.storage.system.enable", "false", "Enable tiered storage.")
+        addLines(.now, [
+            .init(.boolean, TieringConfig.systemEnable, "false", "Enable tiered storage and restore points."),
+            .init(.string, TieringConfig.url, nil, "The object store: s3://bucket/prefix, or file:///path if all brokers share it. Needletail only."),
+            .init(.string, "remote.storage.s3.endpoint", nil, "The http:// or https:// address of an S3 server other than AWS. Needletail only."),
+            .init(.string, "remote.storage.s3.region", nil, "The bucket's region. Default: from the AWS environment, or us-east-1. Needletail only."),
+            .init(.string, "remote.storage.s3.ca.location", nil, "A PEM file with the authorities to trust for the S3 server. Needletail only."),
+            .init(.long, "remote.storage.request.timeout.ms", "30000", .atLeast(1), "How long a request to the object store may make no progress. Needletail only."),
+            .init(.long, "remote.log.manager.task.interval.ms", "30000", .atLeast(1), "Interval between checks for segments to upload or expire."),
+        ])
+        addLines(.now, reach: .clusterWide, [
+            .init(.long, "remote.storage.upload.interval.ms", "300000", .atLeast(100), "The age up to which records may be missing from the newest restore point. Needletail only."),
+            .init(.long, "remote.storage.cache.bytes", "67108864", .atLeast(1 << 20), "Memory for data read from the object store. Needletail only."),
+            .init(.long, "remote.storage.restore.lease.ms", "21600000", .atLeast(1000), "How long after a restored cluster stops its original keeps the objects that it uses. Needletail only."),
+            .init(.long, "log.local.retention.ms", "-2", .atLeast(-2), "Default for a topic's local.retention.ms."),
+            .init(.long, "log.local.retention.bytes", "-2", .atLeast(-2), "Default for a topic's local.retention.bytes."),
+            .init(.int, "remote.fetch.max.wait.ms", "500", .atLeast(1), "The least time that a fetch without other records waits for remote data."),
+            .init(.long, "remote.list.offsets.request.timeout.ms", "30000", .atLeast(1), "How long ListOffsets waits for remote data, unless the request has a timeout."),
         ])
         addRemoteManagers()
         addRemoteWork()
         addRemoteQuotas()
         addLater(
             [
-                .init(.long, "log.local.retention.ms", "-2", .atLeast(-2), "Default for a topic's local.retention.ms."),
-                .init(
-                    .long, "log.local.retention.bytes", "-2", .atLeast(-2),
-                    "Default for a topic's local.retention.bytes."),
                 .init(.long, "log.remote.copy.lag.ms", "0", .atLeast(-1), "Default for a topic's remote.copy.lag.ms."),
                 .init(
                     .long, "log.remote.copy.lag.bytes", "-1", .atLeast(-1),
@@ -54,9 +65,6 @@ extension ConfigCatalogue {
     private mutating func addRemoteWork() {
         addLater([
             .init(
-                .long, "remote.log.manager.task.interval.ms", "30000", .atLeast(1),
-                "Interval between tiered storage uploads and cleanups."),
-            .init(
                 .int, "remote.log.manager.thread.pool.size", "2", .atLeast(1),
                 "Older name of remote.log.manager.follower.thread.pool.size."),
             .init(
@@ -74,10 +82,6 @@ extension ConfigCatalogue {
                     .int, "remote.log.manager.follower.thread.pool.size", "2", .atLeast(1),
                     "Threads that track upload progress on followers."),
                 .init(.int, "remote.log.reader.threads", "10", .atLeast(1), "Threads that read from remote storage."),
-                .init(.int, "remote.fetch.max.wait.ms", "500", .atLeast(1), "How long a fetch waits for remote storage."),
-                .init(
-                    .long, "remote.list.offsets.request.timeout.ms", "30000", .atLeast(1),
-                    "How long ListOffsets waits for remote storage."),
                 .init(
                     .long, "remote.log.index.file.cache.total.size.bytes", "1073741824", .atLeast(1),
                     "Disk space for indexes of remote segments."),
@@ -88,12 +92,12 @@ extension ConfigCatalogue {
     private mutating func addRemoteQuotas() {
         for way in ["copy", "fetch"] {
             let name = "remote.log.manager.\(way)"
-            addLater(
+            addLines(.now, reach: .clusterWide,
                 [
                     .init(
                         .long, "\(name).max.bytes.per.second", "9223372036854775807", .atLeast(1),
                         "Rate limit for \(way == "copy" ? "uploads to" : "reads from") remote storage.")
-                ], reach: .clusterWide)
+                ])
             addLater([
                 .init(
                     .int, "\(name).quota.window.num", "11", .atLeast(1),

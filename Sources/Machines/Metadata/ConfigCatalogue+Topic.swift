@@ -166,13 +166,13 @@ extension ConfigCatalogue {
     @_optimize(none)
     private mutating func addTopicTiers() {
         addTopic(
-            "remote.storage.enable", .boolean, "false", .any, .medium, .later,
-            does: "Upload closed segments to tiered storage.")
+            "remote.storage.enable", .boolean, "false", .any,
+            does: "Upload records to tiered storage. A compacted topic is backed up, and stays complete on local disks.")
         addTopic(
-            "remote.log.copy.disable", .boolean, "false", .any, .medium, .later,
+            "remote.log.copy.disable", .boolean, "false", .any,
             does: "Stop uploading segments, but keep remote data readable.")
         addTopic(
-            "remote.log.delete.on.disable", .boolean, "false", .any, .medium, .later,
+            "remote.log.delete.on.disable", .boolean, "false", .any,
             does: "Delete remote data when tiered storage is disabled.")
         addTopic(
             "remote.copy.lag.ms", .long, "0", .atLeast(-1), .medium, .later,
@@ -183,11 +183,11 @@ extension ConfigCatalogue {
             from: [.init("log.remote.copy.lag.bytes")],
             does: "Bytes that must follow a closed segment before it is uploaded.")
         addTopic(
-            "local.retention.ms", .long, "-2", .atLeast(-2), .medium, .later,
+            "local.retention.ms", .long, "-2", .atLeast(-2),
             from: [.init("log.local.retention.ms")],
             does: "Local retention time of uploaded segments. -2 means retention.ms.")
         addTopic(
-            "local.retention.bytes", .long, "-2", .atLeast(-2), .medium, .later,
+            "local.retention.bytes", .long, "-2", .atLeast(-2),
             from: [.init("log.local.retention.bytes")],
             does: "Local retention size of uploaded segments. -2 means retention.bytes.")
     }

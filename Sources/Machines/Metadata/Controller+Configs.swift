@@ -167,6 +167,9 @@ extension Controller {
         }
         if resource.kind == .topic { try MirrorConfig.checkChange(from: old, to: values) }
         if resource.kind == .topic { try ShareConfig.checkTopic(names: changed, in: draft.image) }
+        if resource.kind == .topic {
+            for record in try TieringConfig.checkChange(of: resource.name, from: old, to: values, effective(draft.image)) { draft.add(record) }
+        }
         // For a mirror that an earlier release created.
         if resource.kind == .topic, changed.contains(MirrorConfig.source), let jump = MirrorConfig.producerIDJump(in: draft.image) {
             draft.add(jump)

@@ -85,6 +85,10 @@ extension Controller {
         var values = try checkTopicConfigs(topic.configs)
         try MirrorConfig.checkCreation(of: topic.name, with: values, in: draft.image)
         try ShareConfig.checkTopic(names: values.map(\.name), in: draft.image)
+        try image.checkNotRestoring()
+        if values.contains(where: { $0.name == TieringConfig.enable }) {
+            _ = try TieringConfig.checkChange(of: topic.name, from: [:], to: values.reduce(into: [:]) { $0[$1.name] = $1.value }, configs)
+        }
         if let rules = InternalTopic(named: topic.name) {
             for (name, value) in values { try rules.checkChange(of: name, to: value) }
             values += rules.pinnedConfigs.filter { pinned in !topic.configs.contains { $0.name == pinned.name } }

@@ -116,6 +116,7 @@ package struct Controller: Sendable {
             case .reportLogs(let id, let epoch, let reports): try reportLogs(id, epoch, reports)
             case .recordStorageEpoch(let id, let epoch, let directories): try recordStorageEpoch(id, epoch, directories)
             case .security(let command): try SecurityController(configs: configs).decide(command, at: now)
+            case .remote(let command): MetadataDecision(records: try RemoteController(controller: self).decide(command, at: now), reply: .done)
             }
         if decision.isAtomic, decision.records.count > Self.recordsPerBatchMax {
             throw MetadataError(.policyViolation, "Unable to perform excessively large batch operation.")

@@ -50,6 +50,9 @@ package struct MajorityLoss {
             if state.uncleanEpoch == state.leaderEpoch { change.uncleanEpoch = change.leaderEpoch }
             result.apply(.partitionChanged(key, change))
         }
+        for record in image.history.map({ image.remote.records(leaving: $0.id) }) ?? [] {
+            result.apply(record)
+        }
         let version = max(image.metadataVersion, .verifiedStorage)
         result.apply(.featureSet(name: MetadataVersion.feature, level: version.rawValue))
         result.apply(

@@ -67,6 +67,7 @@ extension MetadataCommand {
             out.put(partitions) { out, partitions in out.put(partitions) { $1.encode(to: &$0) } }
             out.put(unclean)
         case .security(let command): command.encode(to: &out)
+        case .remote(let command): command.encode(to: &out)
         }
         return out.bytes
     }
@@ -104,6 +105,7 @@ extension MetadataCommand {
         case reportLogs = 22
         case recordStorageEpoch = 23
         case security = 24
+        case remote = 25
     }
 
     private var type: CommandType {
@@ -131,6 +133,7 @@ extension MetadataCommand {
         case .reportLogs: .reportLogs
         case .recordStorageEpoch: .recordStorageEpoch
         case .security: .security
+        case .remote: .remote
         }
     }
 
@@ -198,6 +201,7 @@ extension MetadataCommand {
                 try input.optional { input throws(FieldError) in try input.array(itemBytesMin: 5, PartitionName.init(from:)) },
                 unclean: try input.boolean())
         case .security: .security(try SecurityCommand(from: &input))
+        case .remote: .remote(try RemoteCommand(from: &input))
         }
     }
 }

@@ -44,6 +44,9 @@ package enum MetadataCommand: Sendable {
     // From `MetadataVersion.security` on.
 
     case security(SecurityCommand)
+
+    // From `MetadataVersion.tieredStorage` on.
+    indirect case remote(RemoteCommand)
 }
 
 package struct FeatureUpdate: Sendable {

@@ -74,6 +74,7 @@ extension MetadataRecord {
         case .scramBootstrapEnded: break
         case .delegationTokenSet(let token): token.encode(to: &out)
         case .delegationTokenDeleted(let id): out.put(id)
+        case .remote(let record): record.encode(to: &out)
         }
         return out.bytes
     }
@@ -118,6 +119,7 @@ extension MetadataRecord {
         case controllerRegistered = 28
         case controllerUnregistered = 29
         case demotionSet = 30
+        case remote = 31
     }
 
     private var type: RecordType {
@@ -152,6 +154,7 @@ extension MetadataRecord {
         case .controllerRegistered: .controllerRegistered
         case .controllerUnregistered: .controllerUnregistered
         case .demotionSet: .demotionSet
+        case .remote: .remote
         }
     }
 
@@ -206,6 +209,7 @@ extension MetadataRecord {
         case .controllerRegistered: .controllerRegistered(try BrokerRegistration(from: &input))
         case .controllerUnregistered: .controllerUnregistered(try input.broker())
         case .demotionSet: .demotionSet(try input.broker(), try input.optional(Demotion.init(from:)))
+        case .remote: .remote(try RemoteRecord(from: &input))
         }
     }
 }

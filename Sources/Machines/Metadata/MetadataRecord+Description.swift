@@ -22,7 +22,7 @@ extension MetadataRecord {
             .brokerEpochsIssued, .topicCreated, .topicDeleted, .partitionCreated, .partitionChanged,
             .configRemoved, .producerIDsAllocated, .historyStarted, .storageEpochSet, .scramCredentialDeleted,
             .scramBootstrapEnded, .delegationTokenSet, .delegationTokenDeleted, .controllerRegistered,
-            .controllerUnregistered, .demotionSet:
+            .controllerUnregistered, .demotionSet, .remote:
             return "\(self)"
         }
     }

@@ -58,4 +58,7 @@ package enum MetadataRecord: Hashable, Sendable {
     // From `MetadataVersion.healthReports` on.
     /// Creates or replaces a node's demotion. Nil ends it.
     case demotionSet(BrokerID, Demotion?)
+
+    // From `MetadataVersion.tieredStorage` on.
+    indirect case remote(RemoteRecord)
 }

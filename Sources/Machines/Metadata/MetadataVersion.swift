@@ -20,8 +20,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case healthReports = 7
     /// Znode imports, and zxids that are ahead of the log's offsets.
     case znodeImport = 8
+    /// Tiered storage and restore points.
+    case tieredStorage = 9
 
-    package static let latest: MetadataVersion = .znodeImport
+    package static let latest: MetadataVersion = .tieredStorage
     package static let feature: String = "metadata.version"
 
     /// Followers may ask their leaders to stream.

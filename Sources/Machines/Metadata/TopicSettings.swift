@@ -10,6 +10,9 @@ package struct TopicSettings: Sendable, Equatable {
     package var retentionMs: Int64 = 604_800_000
     package var shareRetentionMs: Int64 = 0
     package var retentionBytes: Int64 = -1
+    package var localRetentionMs: Int64 = -2
+    package var localRetentionBytes: Int64 = -2
+    package var isRemoteCopyDisabled = false
     package var fileDeleteDelayMs: Int64 = 60_000
     package var deleteRetentionMs: Int64 = 86_400_000
     package var segmentBytes: Int64 = 1 << 30
@@ -77,6 +80,7 @@ package struct TopicSettings: Sendable, Equatable {
 
     private static let numbers: [String: Number] = [
         "retention.ms": \.retentionMs, "retention.bytes": \.retentionBytes, ShareConfig.retentionMax: \.shareRetentionMs,
+        "local.retention.ms": \.localRetentionMs, "local.retention.bytes": \.localRetentionBytes,
         "file.delete.delay.ms": \.fileDeleteDelayMs, "delete.retention.ms": \.deleteRetentionMs,
         "segment.bytes": \.segmentBytes, "segment.ms": \.segmentMs, "segment.jitter.ms": \.segmentJitterMs,
         "segment.index.bytes": \.segmentIndexBytes, "index.interval.bytes": \.indexIntervalBytes,
@@ -90,7 +94,7 @@ package struct TopicSettings: Sendable, Equatable {
 
     private static let switches: [String: Switch] = [
         "preallocate": \.preallocate, "write.caching": \.writeCaching,
-        "unclean.leader.election.enable": \.allowsUncleanElection,
+        "unclean.leader.election.enable": \.allowsUncleanElection, "remote.log.copy.disable": \.isRemoteCopyDisabled,
     ]
 }
 

@@ -62,6 +62,8 @@ package final class TransactionShard: CoordinatorMachine {
     }
 
     package var openCount: Int { ongoing.count }
+    /// The commits that are decided, and lack markers.
+    package private(set) var committingCount = 0
 
     /// The state that a request for `id` acts on. Equivalent ids stay one id while an earlier release may take over:
     /// it would keep only one of their transactions and never end the other.
@@ -201,6 +203,7 @@ package final class TransactionShard: CoordinatorMachine {
         spellings.update(id, from: last?.producerID, to: transaction?.producerID)
         let size = { (transaction: Transaction?) in transaction.map { $0.byteCount + id.utf8.count } ?? 0 }
         memory.add(size(transaction) - size(last))
+        committingCount += (transaction?.state == .prepareCommit ? 1 : 0) - (last?.state == .prepareCommit ? 1 : 0)
         if transaction?.state == .ongoing { ongoing.insert(id.exact) } else { ongoing.remove(id.exact) }
     }
 

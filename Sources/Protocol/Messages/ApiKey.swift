@@ -98,6 +98,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
     case alterShareState = 9002
     case describeShareState = 9003
     case listShareStartOffsets = 9004
+    case restoreCluster = 9005
 
     /// The protocol's own name, as in `ApiVersions`.
     package var name: String {
@@ -198,6 +199,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .alterShareState: "AlterShareState"
             case .describeShareState: "DescribeShareState"
             case .listShareStartOffsets: "ListShareStartOffsets"
+            case .restoreCluster: "RestoreCluster"
         }
     }
 
@@ -300,6 +302,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .alterShareState: 0...0
             case .describeShareState: 0...0
             case .listShareStartOffsets: 0...0
+            case .restoreCluster: 0...0
         }
     }
 
@@ -402,6 +405,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .alterShareState: 0
             case .describeShareState: 0
             case .listShareStartOffsets: 0
+            case .restoreCluster: 0
         }
     }
 }

@@ -148,6 +148,8 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         package var partitionSize: Int64 = 0
         package var offsetLag: Int64 = 0
         package var isFutureKey: Bool = false
+        package var remoteBytes: Int64 = -1  // 2+
+        package var uploadLagBytes: Int64 = -1  // 2+
 
         package init() {}
 
@@ -159,7 +161,18 @@ package struct DescribeLogDirsResponse: ResponseMessage {
             self.offsetLag = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.offsetLag")
             self.isFutureKey = try readBool(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.isFutureKey")
             if flexible {
-                try skipTags(frame, &at, "DescribeLogDirsResponse.results.topics.partitions")
+                var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeLogDirsResponse.results.topics.partitions")
+                while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeLogDirsResponse.results.topics.partitions") {
+                    switch tag.number {
+                    case 9000:
+                        self.remoteBytes = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.remoteBytes")
+                    case 9001:
+                        self.uploadLagBytes = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.uploadLagBytes")
+                    default:
+                        at = tag.end
+                    }
+                    try checkEnd(of: tag, at, "DescribeLogDirsResponse.results.topics.partitions")
+                }
             }
         }
 
@@ -169,6 +182,12 @@ package struct DescribeLogDirsResponse: ResponseMessage {
             var size: Int = 21
             if flexible {
                 size += 1
+                if self.remoteBytes != -1 {
+                    size += taggedFieldSize(9000, byteCount: 8)
+                }
+                if self.uploadLagBytes != -1 {
+                    size += taggedFieldSize(9001, byteCount: 8)
+                }
             }
             return size
         }
@@ -181,7 +200,18 @@ package struct DescribeLogDirsResponse: ResponseMessage {
             writeInt64(self.offsetLag, out, &at)
             writeBool(self.isFutureKey, out, &at)
             if flexible {
-                writeUVarint(0, out, &at)
+                var tags: UInt32 = 0
+                if self.remoteBytes != -1 { tags += 1 }
+                if self.uploadLagBytes != -1 { tags += 1 }
+                writeUVarint(tags, out, &at)
+                if self.remoteBytes != -1 {
+                    writeTag(9000, byteCount: 8, out, &at)
+                    writeInt64(self.remoteBytes, out, &at)
+                }
+                if self.uploadLagBytes != -1 {
+                    writeTag(9001, byteCount: 8, out, &at)
+                    writeInt64(self.uploadLagBytes, out, &at)
+                }
             }
         }
     }

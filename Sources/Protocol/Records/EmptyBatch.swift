@@ -41,3 +41,14 @@ package func repairingEmptyBatches(in batches: UnsafeRawBufferPointer) -> [UInt8
     }
     return copied == 0 ? nil : repaired + batches[copied...]
 }
+
+/// Batches without records that cover these offsets.
+package func gapBatches(_ offsets: Range<Int64>, leaderEpoch: Int32) -> [UInt8] {
+    stride(from: offsets.lowerBound, to: offsets.upperBound, by: 1 << 30).flatMap { base in
+        emptyBatch(
+            like: BatchHeader(
+                attributes: 0, recordCount: Int32(min(1 << 30, offsets.upperBound - base)), baseOffset: base,
+                leaderEpoch: leaderEpoch,
+                baseTimestamp: -1, maxTimestamp: -1, producerID: -1, producerEpoch: -1, baseSequence: -1))
+    }
+}

@@ -102,6 +102,7 @@ package enum MessageCatalog {
         AlterShareStateRequest.self,
         DescribeShareStateRequest.self,
         ListShareStartOffsetsRequest.self,
+        RestoreClusterRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -201,6 +202,7 @@ package enum MessageCatalog {
         AlterShareStateResponse.self,
         DescribeShareStateResponse.self,
         ListShareStartOffsetsResponse.self,
+        RestoreClusterResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

@@ -224,6 +224,7 @@ final class HostedLoop {
         case .log(let line): node.log(line)
         case .sync(let request): node.sync(request)
         case .writeBack: break
+        case .object(_, let mail): post(mail(.failure(.noStore)))
         case .work(let request): node.work(request)
         case .up: node.cameUp()
         case .failed(let error): node.failed("\(error)")

@@ -1,9 +1,9 @@
 import Records
-import Vocabulary
+package import Vocabulary
 
 /// The framing of small binary files: a version, the fields, and the CRC-32C of both.
-enum ChecksummedFile {
-    static func encode(_ fields: (inout FieldWriter) -> Void) -> [UInt8] {
+package enum ChecksummedFile {
+    package static func encode(_ fields: (inout FieldWriter) -> Void) -> [UInt8] {
         var output = FieldWriter()
         output.putVersion()
         fields(&output)
@@ -28,7 +28,9 @@ enum ChecksummedFile {
     }
 
     /// - Returns: nil if the bytes are corrupt, shortened or of an unknown version.
-    static func decode<Value>(_ bytes: [UInt8], _ fields: (inout FieldReader) throws -> Value) -> Value? {
+    package static func decode<Value>(_ bytes: [UInt8], _ fields: (inout FieldReader) throws -> Value)
+        -> Value?
+    {
         let body = bytes.dropLast(4)
         var trailer = FieldReader(bytes.suffix(4))
         guard (try? trailer.integer(UInt32.self)) == body.withUnsafeBytes({ crc32c($0) }) else { return nil }

@@ -112,7 +112,18 @@ extension Log {
         }
     }
 
-    /// Replaces the log with `batches`, the first of which contains `start` and begins before it. They are not fsynced yet.
+    /// Deletes all records, and continues after those that `producers` has seen.
+package func resume(after producers: ProducerTracker, now: Timestamp) throws(LogError) {
+try truncateFully(startAt: producers.offset, now: now)
+if producers.states.isEmpty { return }
+let path = LogPaths.file(directory, producers.offset, ".snapshot")
+do { try disk.replaceWhole(path, ProducerSnapshot.encode(producers.states), directory: directory) } catch { throw .disk(error) }
+snapshots = SnapshotFiles(offsets: [producers.offset])
+sequencer.restore(producers.states)
+publish()
+}
+
+/// Replaces the log with `batches`, the first of which contains `start` and begins before it. They are not fsynced yet.
     package func restart(at start: Offset, with batches: [UInt8], now: Timestamp) throws(LogError) {
         guard let first = try? BatchHeader(batches.span.bytes), first.baseOffset >= 0,
             first.lastOffset >= start.value,

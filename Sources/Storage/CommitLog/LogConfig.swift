@@ -38,5 +38,32 @@ package struct LogConfig: Equatable, Sendable {
     /// longer: for a log that is synced all the time. Ours, not Kafka's; decision 0009.
     package var fillsAhead = false
 
+    /// Set if the topic uses the object store.
+    package var tiering: Tiering?
+
+    package struct Tiering: Equatable, Sendable {
+        let localRetentionMs: Int64
+        let localRetentionBytes: Int64
+        package let uploads: Bool
+
+        /// A negative retention is no limit beyond the total one.
+        package init(localRetentionMs: Int64, localRetentionBytes: Int64, uploads: Bool) {
+            (self.localRetentionMs, self.localRetentionBytes, self.uploads) = (localRetentionMs, localRetentionBytes, uploads)
+        }
+    }
+
     package init() {}
+
+    /// Uploaded records may leave the local disk.
+    package var isTiered: Bool { tiering != nil && !cleanupCompact }
+
+    /// With the retention of the local copy in place of the total one.
+    var local: LogConfig {
+        guard isTiered, let tiering else { return self }
+        func lower(_ local: Int64, _ total: Int64) -> Int64 { total < 0 || !cleanupDelete ? local : local < 0 ? total : min(local, total) }
+        var config = self
+        config.cleanupDelete = true
+        (config.retentionMs, config.retentionBytes) = (lower(tiering.localRetentionMs, retentionMs), lower(tiering.localRetentionBytes, retentionBytes))
+        return config
+    }
 }

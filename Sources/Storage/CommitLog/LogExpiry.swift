@@ -9,6 +9,12 @@ package struct LogExpiry: Equatable, Sendable {
     package let retentionMs: Int64
     package let shareRetentionMs: Int64
 
+    package init(end: Offset, forcedEnd: Offset, retentionMs: Int64, shareRetentionMs: Int64) {
+        (self.end, self.forcedEnd, self.retentionMs, self.shareRetentionMs) = (
+            end, forcedEnd, retentionMs, shareRetentionMs
+        )
+    }
+
     /// False once the operator has changed the retention.
     package func applies(to config: LogConfig) -> Bool {
         config.cleanupDelete && config.retentionMs == retentionMs

@@ -10,6 +10,24 @@ extension LogReader {
         do throws(DiskError) { return try slice.readBytes(from: disk) } catch { throw .disk(error) }
     }
 
+    /// Batches below `bound`, in one segment.
+    package func segmentBatches(from: Offset, maxBytes: Int, bound: Offset) throws(LogError) -> (bytes: [UInt8], endsSegment: Bool) {
+        guard let slice = try read(from: from, maxBytes: maxBytes, bound: bound, minOneBatch: true) else { return ([], true) }
+        let bytes: [UInt8]
+        do throws(DiskError) { bytes = try slice.readBytes(from: disk) } catch { throw .disk(error) }
+        guard bytes.count == slice.byteCount else { throw .stale }
+        return (bytes, !slice.isCut)
+    }
+
+    package func exactByteCount(from: Offset, bound: Offset) throws(LogError) -> Int64 {
+        var (next, count) = (from, Int64(0))
+        while let slice = try read(from: next, maxBytes: 1 << 40, bound: bound, minOneBatch: true) {
+            guard let end = slice.nextOffset, end > next else { throw .stale }
+            (next, count) = (end, count + Int64(slice.byteCount))
+        }
+        return count
+    }
+
     /// The same as a consumer sees them: below `bound`, and with their aborted transactions if `tellsAborted`.
     package func consumerBatches(from: Offset, maxBytes: Int, bound: Offset, tellsAborted: Bool) throws(LogError) -> (
         bytes: [UInt8], aborted: [AbortedTransaction]

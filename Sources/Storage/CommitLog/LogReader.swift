@@ -109,6 +109,8 @@ package final class LogReader: Sendable {
         }
     }
 
+    package var activeBaseOffset: Offset { view.withLock { $0.closed?.summary.activeBaseOffset ?? $0.segments.last?.baseOffset ?? 0 } }
+
     /// Of all segments.
     package var byteCount: Int64 { view.withLock { $0.closed?.summary.sizeBytes ?? $0.segments.reduce(0) { $0 + $1.size } } }
 

@@ -9,8 +9,11 @@ struct RetentionPolicy {
     private let config: LogConfig
     private let sizeBytes: Int64
 
-    init(_ log: Log) {
-        (segments, indexes, config, sizeBytes) = (log.segments, log.indexes, log.config, log.sizeBytes)
+    /// - Parameter isLocal: by `local.retention.ms` and `local.retention.bytes`, for records that the bucket keeps.
+    init(_ log: Log, isLocal: Bool = false) {
+        (segments, indexes, config, sizeBytes) = (
+            log.segments, log.indexes, isLocal ? log.config.local : log.config, log.sizeBytes
+        )
     }
 
     func count(below start: Offset) -> Int { segments.index(for: start) }
@@ -45,6 +48,7 @@ struct RetentionPolicy {
     static func nextDeletion(
         _ config: LogConfig, logBytes: Int64, firstBytes: Int64, firstTime: Int64?, now: Timestamp
     ) -> Int64? {
+        let config = config.local
         guard config.cleanupDelete, firstBytes > 0 else { return nil }
         if config.retentionBytes >= 0, logBytes - config.retentionBytes >= firstBytes {
             return now.milliseconds

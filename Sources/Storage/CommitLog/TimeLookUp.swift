@@ -1,6 +1,6 @@
 import Ports
-import Records
-import Vocabulary
+package import Records
+package import Vocabulary
 
 /// Looks for a record by its time, in steps: reads and unpacks batches, so that it has no place on a loop.
 package struct TimeLookUp: Sendable {
@@ -230,7 +230,7 @@ package struct TimeLookUp: Sendable {
     }
 
     /// The header's if the records cannot be read; the search then deals with that batch.
-    private static func maxTimestamp(from start: Offset, in batch: UnsafeRawBufferPointer, _ header: BatchHeader) -> Int64 {
+    package static func maxTimestamp(from start: Offset, in batch: UnsafeRawBufferPointer, _ header: BatchHeader) -> Int64 {
         var largest: Int64 = -1
         do throws(RecordError) {
             try withPayload(of: batch.bytes, header: header, limit: unpackedBytesMax) { payload throws(RecordError) in
@@ -308,7 +308,7 @@ package struct TimeLookUp: Sendable {
                         return .damage("unexpected end of file")
                     }
                     do throws(RecordError) {
-                        if let found = try record(atOrAfter: target, in: batch, header) {
+                        if let found = try Self.record(atOrAfter: target, in: batch, header, from: startOffset, bound: bound) {
                             return .record(found)
                         }
                     } catch {
@@ -321,8 +321,8 @@ package struct TimeLookUp: Sendable {
         }
     }
 
-    private func record(
-        atOrAfter target: Int64, in batch: UnsafeRawBufferPointer, _ header: BatchHeader
+    package static func record(
+        atOrAfter target: Int64, in batch: UnsafeRawBufferPointer, _ header: BatchHeader, from startOffset: Offset, bound: Offset
     ) throws(RecordError) -> TimestampedOffset? {
         let start = startOffset.value
         let found: (offset: Int64, timestamp: Int64)?

@@ -33,6 +33,13 @@ struct ConsumerFetches {
                 found.remote.append((leader, slot, topic))
                 continue
             }
+            if read.isRemote {
+                let isServed = RemoteFetches(loop: loop).collect(
+                    read, slot, of: wait, maxBytes: limit,
+                    minOneBatch: found.byteCount + wait.forwarded.byteCount == 0, into: &found)
+                if isServed { served.append(slot) } else { set.enqueue(slot) }
+                continue
+            }
             if let lookUp = read.lookUp, let partition = entry.partition {
                 found.lookUps.append(
                     FetchLookUp(slot: slot, partition: partition, offset: entry.fetchOffset, lookUp: lookUp))

@@ -120,7 +120,9 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         let found = wait.set.follower.map { followers.collect(for: $0, wait) } ?? consumers.collect(wait)
         if !found.remote.isEmpty { forwarder.forward(found, of: wait) { [unowned self] in resume(wait) } }
         if !found.lookUps.isEmpty { return lookUp(found, for: wait) }
-        if found.isDue || loop.now >= wait.deadline || wait.set.isEmpty || wait.forwarded.hasResponse
+        let isHeld = found.awaitsRemote && found.byteCount == 0
+        if !isHeld && (found.isDue || loop.now >= wait.deadline) || wait.set.isEmpty
+            || wait.forwarded.hasResponse
             || wait.isHurried
         {
             guard wait.forwarded.isWaiting else { return respond(to: wait, found) }
@@ -131,6 +133,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
             loop.timers.cancel(wait.timer)
             wait.timer = loop.timers.schedule(at: wait.deadline) { [unowned self] in resume(wait) }
         }
+        if found.awaitsRemote { loop.timers.cancel(wait.recheck.take()) }
         if let time = found.recheckAt, wait.recheck == nil {
             wait.recheck = loop.timers.schedule(at: time) { [unowned self] in
                 wait.recheck = nil

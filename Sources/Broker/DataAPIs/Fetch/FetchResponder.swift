@@ -52,6 +52,9 @@ final class FetchResponder {
                 } else if !part.records.isEmpty {
                     records.append((writer.count, .memory(part.records)))
                     recordBytes += part.records.count
+                    if part.read.isRemote, let partition = set[part.slot].partition {
+                        count(part.records.count, from: partition, for: wait)
+                    }
                 }
                 if flexible { writeTags(part, wait, &hints) }
                 if wait.sessionID != 0 { set.told(part.slot, part.read) }

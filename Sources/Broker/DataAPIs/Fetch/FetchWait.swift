@@ -21,9 +21,10 @@ final class FetchWait: DelayedRequest {
     let sessionID: Int32
     /// The response omits partitions without changes.
     let isIncremental: Bool
+    let maxWaitMs: Int32
     let deadline: Instant
     var timer: LoopTimers.Timer?
-    /// Set while a follower waits for the throttle or for its next high watermark update.
+    /// Set while the request waits for a throttle, the bucket or its next high watermark update.
     var recheck: LoopTimers.Timer?
     var isComplete: Bool = false
     /// A partition has changed, and the request is about to be read again.
@@ -37,6 +38,7 @@ final class FetchWait: DelayedRequest {
     /// Each slot's last looked-up records. A request that waits for `minBytes` reads them again after every append.
     var verified: [Int: LogSlice] = [:]
     var forwarded: ForwardedFetch = ForwardedFetch()
+    var remote: RemoteFetch = RemoteFetch()
     private unowned let handler: FetchHandler
 
     init(
@@ -49,7 +51,7 @@ final class FetchWait: DelayedRequest {
         minBytes = min(Int(max(0, fetch.minBytes)), self.maxBytes)
         deadline = request.context.deadline(afterMs: fetch.maxWaitMs)
         isolation = set.follower != nil ? .logEnd : fetch.readCommitted ? .readCommitted : .readUncommitted
-        self.set = set
+        (self.set, maxWaitMs) = (set, fetch.maxWaitMs)
         (rackID, replicaEpoch) = (fetch.rackID, fetch.replicaEpoch)
         self.sessionID = sessionID
         isIncremental = sessionID != 0 && fetch.sessionEpoch > 0
@@ -68,6 +70,8 @@ final class FetchWait: DelayedRequest {
         handler.resume(self)
     }
 
+    func resume() { handler.resume(self) }
+
     func connectionClosed() { handler.end(self) }
 }
 
@@ -76,7 +80,7 @@ struct FetchFound {
     struct Part {
         let slot: Int
         var read: Partition.Read
-        /// From another broker. Local records are a file region in `read`.
+        /// From another broker or the bucket. Local records are a file region in `read`.
         var records: [UInt8] = []
     }
 
@@ -92,4 +96,7 @@ struct FetchFound {
     var isDue: Bool = false
     /// When to read again even if no partition changes.
     var recheckAt: Instant?
+    /// Records are on their way from the bucket, so an empty response is not due.
+    var awaitsRemote: Bool = false
+    var loadingBytes: Int = 0
 }

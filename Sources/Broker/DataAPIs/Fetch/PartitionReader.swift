@@ -66,7 +66,7 @@ final class PartitionReader {
             requiresISR: !wait.rackID.isEmpty)
         if !wait.rackID.isEmpty, read.error == .none, let replica = preferredReplica(of: partition, for: wait)
         {
-            (read.preferredReplica, read.slice, read.lookUp) = (replica, nil, nil)
+            (read.preferredReplica, read.slice, read.lookUp, read.isRemote) = (replica, nil, nil, false)
         }
         guard var lookUp = read.lookUp else { return read }
         if wait.minBytes > 1 { lookUp.verified = wait.verified[slot] }

@@ -1,7 +1,9 @@
 import CommitLog
 package import Loops
 package import Messages
+import Metadata
 import Partitions
+import RemoteLog
 package import Replication
 package import Requests
 package import Vocabulary
@@ -11,6 +13,11 @@ package import Vocabulary
 package final class ListOffsetsHandler: APIHandler {
     /// Asks any replica for its own log end offset.
     private static let debugReplicaID: Int32 = -2
+
+    /// The time of a lagging group's record is optional, and must not delay the end offset for long.
+    private static let recordTimeWaitMs: Int64 = 2000
+
+    private typealias TieredItem = (topic: Int, partition: Int, lookUp: TieredLookUp)
 
     private let loop: LoopEnvironment
     private let connections: ClientConnections
@@ -101,6 +108,7 @@ package final class ListOffsetsHandler: APIHandler {
     ) {
         var response = ListOffsetsResponse()
         var lookUps: [TimestampLookUps.Item] = []
+        var tiered: [TieredItem] = []
         for asked in request.topics {
             var topic = ListOffsetsResponse.ListOffsetsTopicResponse()
             topic.name = asked.name
@@ -121,10 +129,14 @@ package final class ListOffsetsHandler: APIHandler {
                     if let lookUp = try Self.find(
                         wanted, of: request, in: partition, &result, version: reply.version)
                     {
-                        lookUps.append(
-                            .init(
-                                topic: response.topics.count, partition: topic.partitions.count,
-                                lookUp: lookUp))
+                        if partition.tier.isTiered {
+                            tiered.append((response.topics.count, topic.partitions.count, lookUp))
+                        } else {
+                            lookUps.append(
+                                .init(
+                                    topic: response.topics.count, partition: topic.partitions.count,
+                                    lookUp: lookUp.local))
+                        }
                     }
                 } catch {
                     result.errorCode = error.rawValue
@@ -133,9 +145,41 @@ package final class ListOffsetsHandler: APIHandler {
             }
             response.topics.append(topic)
         }
-        if lookUps.isEmpty { return reply.send(response) }
+        if lookUps.isEmpty { return complete(response, with: tiered, request, reply) }
         let work = TimestampLookUps(lookUps, completing: response, version: reply.version)
-        loop.work.run(work, for: connection) { reply.send(work.response) }
+        loop.work.run(work, for: connection) { [unowned self] in
+            complete(work.response, with: tiered, request, reply)
+        }
+    }
+
+    private func complete(
+        _ response: ListOffsetsResponse, with items: [TieredItem], _ request: ListOffsetsRequest,
+        _ reply: Reply<ListOffsetsResponse>
+    ) {
+        if items.isEmpty { return reply.send(response) }
+        var timeoutMs =
+            request.timeoutMs > 0
+            ? Int64(request.timeoutMs) : Int64(loop.configs.number("remote.list.offsets.request.timeout.ms"))
+        if items.allSatisfy({ response.topics[$0.topic].partitions[$0.partition].offset >= 0 }) {
+            timeoutMs = min(timeoutMs, Self.recordTimeWaitMs)
+        }
+        RemoteLookUps(count: items.count, on: loop) { index, objects throws(RemoteError) in
+            try items[index].lookUp.run(objects)
+        }
+        .run(timeoutMs: timeoutMs) { outcomes in
+            var response = response
+            for (item, outcome) in zip(items, outcomes) {
+                var result = response.topics[item.topic].partitions[item.partition]
+                switch outcome {
+                case .success(let found): result.complete(with: found, version: reply.version)
+                case _ where result.offset >= 0: break
+                case .failure(let error): result.errorCode = error.code.rawValue
+                case nil: result.errorCode = ErrorCode.requestTimedOut.rawValue
+                }
+                response.topics[item.topic].partitions[item.partition] = result
+            }
+            reply.send(response)
+        }
     }
 
     /// Fills in the result, or returns the lookup that will.
@@ -143,7 +187,13 @@ package final class ListOffsetsHandler: APIHandler {
         _ wanted: ListOffsetsRequest.ListOffsetsPartition, of request: ListOffsetsRequest,
         in partition: Partition, _ result: inout ListOffsetsResponse.ListOffsetsPartitionResponse,
         version: Int16
-    ) throws(ErrorCode) -> TimeLookUp? {
+    ) throws(ErrorCode) -> TieredLookUp? {
+        if [-1, -2].contains(wanted.timestamp), request.replicaId != debugReplicaID,
+            let log = partition.logBeingRestored(currentEpoch: LeaderEpoch(wanted.currentLeaderEpoch))
+        {
+            result.offset = (wanted.timestamp == -1 ? log.requiredEnd : log.start).value
+            return nil
+        }
         let isDebugging = request.replicaId == debugReplicaID
         let bounds: Partition.Bounds
         do throws(Partition.Failure) {
@@ -153,23 +203,38 @@ package final class ListOffsetsHandler: APIHandler {
         // Offsets must not appear to go backward after a leader change (KIP-207).
         if bounds.isBehindItsPast, dependsOnHighWatermark(wanted.timestamp) { throw .offsetNotAvailable }
         let end = request.isolationLevel == 1 ? bounds.lastStableOffset : bounds.highWatermark
+        let reader = TieredReader(partition, bounds.reader)
+        func found(_ offset: Offset, remoteEpoch: LeaderEpoch? = nil) {
+            result.offset = offset.value
+            if version >= 4 {
+                result.leaderEpoch =
+                    (offset < bounds.reader.startOffset ? remoteEpoch ?? .unknown : bounds.epoch(at: offset))
+                    .value
+            }
+        }
         switch wanted.timestamp {
         case -1:
             result.offset = (isDebugging ? bounds.reader.endOffset : end).value
             if version >= 4 { result.leaderEpoch = bounds.leaderEpoch.value }
             // Needletail's extension for lag in seconds: the result also has the timestamp of that record.
             if wanted.timeOfOffset >= 0, wanted.timeOfOffset < end.value {
-                return bounds.reader.recordLookUp(from: Offset(wanted.timeOfOffset), bound: end)
+                return TieredLookUp(.record(Offset(wanted.timeOfOffset)), in: reader, bound: end)
             }
-        // The earliest offset, and the earliest local one.
-        case -2, -4:
-            result.offset = bounds.startOffset.value
-            if version >= 4 { result.leaderEpoch = bounds.startEpoch.value }
+        case -2: found(bounds.startOffset, remoteEpoch: partition.tier.log?.startEpoch)
+        // The earliest local offset.
+        case -4: found(max(bounds.startOffset, bounds.reader.startOffset))
         // Under continuous load the newest record is always above the high watermark, and must not hide the others.
-        case -3: return bounds.reader.maxTimestampLookUp(bound: end, logEnd: bounds.highWatermark)
-        // These are about tiered storage, which does not exist here.
-        case -5, -6: break
-        case let time: return bounds.reader.timeLookUp(atOrAfter: Timestamp(milliseconds: time), bound: end)
+        case -3: return TieredLookUp(.maxTimestamp(logEnd: bounds.highWatermark), in: reader, bound: end)
+        // The last uploaded offset, and the first that awaits its upload.
+        case -5:
+            if let manifest = partition.tier.log?.manifest {
+                found(manifest.end + -1, remoteEpoch: manifest.lastEpoch)
+            }
+        case -6:
+            if partition.tier.isTiered || partition.tier.log?.manifest != nil {
+                found(max(partition.tier.log?.end ?? 0, bounds.startOffset))
+            }
+        case let time: return TieredLookUp(.time(Timestamp(milliseconds: time)), in: reader, bound: end)
         }
         return nil
     }

@@ -1,13 +1,17 @@
 import CommitLog
 package import Loops
 package import Messages
+import Metadata
 import Partitions
+import RemoteLog
 package import Requests
 package import Vocabulary
 
 /// OffsetForLeaderEpoch (23): where a leader epoch ends, so that a consumer can detect truncation. Source:
 /// KIP-101, KIP-279, KIP-320.
 package final class OffsetForLeaderEpochHandler: APIHandler {
+    private static let remoteWaitMs: Int64 = 5000
+
     private let loop: LoopEnvironment
 
     package init(loop: LoopEnvironment) { self.loop = loop }
@@ -49,7 +53,40 @@ package final class OffsetForLeaderEpochHandler: APIHandler {
                 return (found?.epoch.value ?? -1, found?.offset.value ?? -1)
             } catch { throw error.code }
         }
-        reply.send(response)
+        refine(response, in: topology, reply)
+    }
+
+    /// For an epoch before the local log, that log gives only an upper limit. It stands if the bucket is unavailable.
+    @_optimize(none)
+    private func refine(
+        _ response: OffsetForLeaderEpochResponse, in topology: Topology,
+        _ reply: Reply<OffsetForLeaderEpochResponse>
+    ) {
+        var positions: [(topic: Int, partition: Int)] = []
+        var lookUps: [(key: TopicIDPartition, manifest: RemoteLogState.Manifest, epoch: LeaderEpoch)] = []
+        for (topicIndex, topic) in response.topics.enumerated() {
+            for (index, result) in topic.partitions.enumerated() where result.endOffset >= 0 {
+                guard let partition = topology.topic(named: topic.topic)?.partition(result.partition),
+                    let manifest = partition.tier.log?.manifest,
+                    !manifest.isBackup, result.leaderEpoch < manifest.lastEpoch.value,
+                    result.endOffset <= partition.reader?.startOffset.value ?? -1
+                else { continue }
+                positions.append((topicIndex, index))
+                lookUps.append((partition.key, manifest, LeaderEpoch(result.leaderEpoch)))
+            }
+        }
+        if lookUps.isEmpty { return reply.send(response) }
+        RemoteLookUps(count: lookUps.count, on: loop) { [lookUps] index, objects throws(RemoteError) in
+            try RemoteIndex(lookUps[index].key, lookUps[index].manifest, objects).endOffset(
+                of: lookUps[index].epoch)
+        }.run(timeoutMs: Self.remoteWaitMs) { outcomes in
+            var response = response
+            for case (let (topic, index), .success(let found?)?) in zip(positions, outcomes) {
+                response.topics[topic].partitions[index].leaderEpoch = found.epoch.value
+                response.topics[topic].partitions[index].endOffset = found.offset.value
+            }
+            reply.send(response)
+        }
     }
 
     private static func response(

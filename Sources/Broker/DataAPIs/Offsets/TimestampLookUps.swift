@@ -27,13 +27,7 @@ final class TimestampLookUps: Work, @unchecked Sendable {
         var result = response.topics[topic].partitions[partition]
         do throws(LogError) {
             guard case .found(let found) = try items[items.count - 1].lookUp.step() else { return true }
-            if result.offset >= 0 {
-                // The result already has the end offset. The maximum means that only transaction markers follow.
-                result.timestamp = found?.timestamp.milliseconds ?? .max
-            } else if let found {
-                (result.offset, result.timestamp) = (found.offset.value, found.timestamp.milliseconds)
-                if version >= 4 { result.leaderEpoch = found.leaderEpoch.value }
-            }
+            result.complete(with: found, version: version)
         } catch {
             // A log that was truncated meanwhile has another leader.
             result.errorCode = (error == .stale ? ErrorCode.notLeaderOrFollower : .kafkaStorageError).rawValue
@@ -41,5 +35,17 @@ final class TimestampLookUps: Work, @unchecked Sendable {
         response.topics[topic].partitions[partition] = result
         items.removeLast()
         return !items.isEmpty
+    }
+}
+
+extension ListOffsetsResponse.ListOffsetsPartitionResponse {
+    mutating func complete(with found: TimestampedOffset?, version: Int16) {
+        if offset >= 0 {
+            // The result already has the end offset. The maximum means that only transaction markers follow.
+            timestamp = found?.timestamp.milliseconds ?? .max
+        } else if let found {
+            (offset, timestamp) = (found.offset.value, found.timestamp.milliseconds)
+            if version >= 4 { leaderEpoch = found.leaderEpoch.value }
+        }
     }
 }

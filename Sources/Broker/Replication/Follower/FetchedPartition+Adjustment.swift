@@ -33,6 +33,7 @@ extension Partition.Adjustment {
         case .beginAt(let start), .restart(let start, _): "the log start must move to offset \(start)"
         case .copy(let source, _, _):
             "the leader has removed tombstones or markers up to offset \(source.mark.offset); the log is copied again outside the ISR"
+        case .resume(let producers): "the log must continue after the uploaded offset \(producers.offset)"
         case .abandonCopy: "the history of removed tombstones must be rewritten"
         }
     }

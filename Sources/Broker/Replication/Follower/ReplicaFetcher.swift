@@ -33,6 +33,7 @@ package final class ReplicaFetcher: PartitionObserver {
     private let writer: PartitionWriter
     private let peers: PeerConnections
     private let adjuster: LogAdjuster
+    private let skipper: UploadSkipper
     private var sessions: [SessionKey: LeaderSession] = [:]
     private var assignments: [TopicIDPartition: LeaderSession] = [:]
     /// The sessions that may have a request to send.
@@ -49,6 +50,7 @@ package final class ReplicaFetcher: PartitionObserver {
         self.writer = writer
         self.peers = peers
         adjuster = LogAdjuster(loop: loop, writer: writer)
+        skipper = UploadSkipper(loop: loop)
         writer.addObserver(self)
     }
 
@@ -58,6 +60,7 @@ package final class ReplicaFetcher: PartitionObserver {
     package func leadersChanged(_ partitions: [Partition]) {
         for partition in partitions {
             remove(partition.key)
+            skipper.forget(partition.key)
             guard let place = partition.place,
                 partition.fetcherLoop(from: place.leader, on: loop.nodeID, of: loop.broker.config.dataLoops)
                     == loop.id
@@ -235,6 +238,15 @@ package final class ReplicaFetcher: PartitionObserver {
         if let diverging = part.diverging {
             return adjust(.cut(to: diverging.endOffset, epoch: diverging.epoch), replica, session)
         }
+        if loop.topology.image.remote.hasLogs, part.logStartOffset >= 0,
+            part.error == .none || part.error == .offsetOutOfRange
+        {
+            if skipper.shouldSkip(partition, leaderStart: part.logStartOffset, isInSync: isInSync(partition))
+            {
+                return skipUploaded(replica, session, leaderStart: part.logStartOffset)
+            }
+            partition.tier.noteLeaderStart(part.logStartOffset)
+        }
         switch part.error {
         case .none: break
         case .offsetOutOfRange where part.logStartOffset >= 0:
@@ -314,6 +326,21 @@ package final class ReplicaFetcher: PartitionObserver {
     }
 
     // MARK: - Pausing
+
+    private func skipUploaded(_ replica: LeaderSession.Copy, _ session: LeaderSession, leaderStart: Offset) {
+        let (partition, epoch) = (replica.partition, replica.leaderEpoch)
+        session.hold(partition.key)
+        skipper.load(for: partition, leaderStart: leaderStart) { [unowned self] producers in
+            guard let current = session.copies[partition.key], current.partition === partition,
+                current.leaderEpoch == epoch
+            else { return }
+            if let producers {
+                adjust(.resume(after: producers), current, session)
+            } else {
+                resume(partition, epoch)
+            }
+        }
+    }
 
     private func adjust(
         _ adjustment: Partition.Adjustment, _ replica: LeaderSession.Copy, _ session: LeaderSession

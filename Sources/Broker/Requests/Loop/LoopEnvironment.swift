@@ -14,6 +14,7 @@ package final class LoopEnvironment {
     package let turn: LoopTurn
     package let timers: LoopTimers
     package let work: BackgroundWork
+    package let remote: RemoteIO
     /// Does not change during one call from the host.
     package private(set) var topology: Topology
     package private(set) var routes: PeerRoutes
@@ -36,6 +37,9 @@ package final class LoopEnvironment {
         turn = LoopTurn(now: now, clock: broker.clock)
         timers = LoopTimers(now: now.instant)
         work = BackgroundWork(loop: id, turn: turn)
+        remote = RemoteIO(loop: id, broker: broker, turn: turn, work: work) { [timers] in
+            timers.schedule(at: $0, $1)
+        }
         topology = broker.topology.current()
         routes = PeerRoutes(topology.image, broker.config)
         random = SeededGenerator(seed: seed)

@@ -60,8 +60,8 @@ final class DeadLetterForwarder {
         }
         guard queue.rules.copiesDeadRecords else { return produce(offsets, from: [], to: topic) }
         guard let log = scope.bounds, offsets[offsets.count - 1] < log.highWatermark else { return pause() }
-        let read = ScatteredRead(log.reader, offsets: offsets, bound: log.highWatermark)
-        loop.work.run(read) { [self] in
+        let read = ScatteredRead(log.records, offsets: offsets, bound: log.highWatermark)
+        loop.remote.run(read.run) { [self] _ in
             let readable = (read.found + read.missing).sorted()
             if readable.isEmpty { return fail(read.failure?.reason ?? "the records cannot be read") }
             produce(readable, from: read.batches, to: topic)

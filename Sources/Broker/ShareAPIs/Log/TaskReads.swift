@@ -2,6 +2,7 @@ import CommitLog
 import Loops
 import Partitions
 import Records
+import RemoteLog
 import Vocabulary
 
 // Reads for share groups. They run in the work pool, because they wait for the disk and decompress. The loop looks at
@@ -12,9 +13,9 @@ struct ReadFailure: Error {
     let reason: String
     let isCorruption: Bool
 
-    init(_ error: LogError, at offset: Int64) {
+    init(_ error: RemoteError, at offset: Int64) {
         (self.offset, reason) = (offset, "\(error)")
-        if case .corrupted = error { isCorruption = true } else { isCorruption = false }
+        if case .local(.corrupted) = error { isCorruption = true } else { isCorruption = false }
     }
 
     init(corruption reason: String, at offset: Int64) {
@@ -51,7 +52,7 @@ private func forEachBatch(
 }
 
 /// Reads the batches from an offset on.
-final class SequentialRead: Work, @unchecked Sendable {
+final class SequentialRead {
     /// Larger buffers cost page faults, because malloc returns them to the system.
     private static let bytesMax: Int = 120 << 10
     private static let decodedBytesMax: Int = 2 << 20
@@ -61,31 +62,31 @@ final class SequentialRead: Work, @unchecked Sendable {
     private(set) var end: Int64
     private(set) var batches: [TaskBatch] = []
     private(set) var failure: ReadFailure?
-    private let reader: LogReader
+    private let reader: TieredReader
     private let bound: Int64
     let readsCommitted: Bool
 
-    init(_ reader: LogReader, from offset: Int64, bound: Int64, readsCommitted: Bool) {
+    init(_ reader: TieredReader, from offset: Int64, bound: Int64, readsCommitted: Bool) {
         (self.reader, self.offset, end) = (reader, offset, offset)
         (self.bound, self.readsCommitted) = (bound, readsCommitted)
     }
 
-    func step() -> Bool {
+    func run(_ objects: RemoteObjects) throws(RemoteError) {
         let found: (bytes: [UInt8], aborted: [AbortedTransaction])
-        do throws(LogError) {
-            found = try reader.consumerBatches(
+        do throws(RemoteError) {
+            found = try reader.batches(
                 from: Offset(offset), maxBytes: Self.bytesMax, bound: Offset(bound),
-                tellsAborted: readsCommitted)
+                tellsAborted: readsCommitted, objects)
         } catch {
+            if case .pending = error { throw error }
             failure = ReadFailure(error, at: offset)
-            return false
+            return
         }
         // Compaction has removed everything up to the bound.
         if found.bytes.isEmpty { end = bound }
         do throws(ReadFailure) { try decode(found.bytes, aborted: found.aborted[...]) } catch {
             if batches.isEmpty { failure = error }
         }
-        return false
     }
 
     private func decode(_ bytes: [UInt8], aborted: ArraySlice<AbortedTransaction>) throws(ReadFailure) {
@@ -111,7 +112,7 @@ final class SequentialRead: Work, @unchecked Sendable {
 }
 
 /// Reads single records again, for a redelivery, a scheduled delivery or a dead letter.
-final class ScatteredRead: Work, @unchecked Sendable {
+final class ScatteredRead {
     private static let keptBytesMax: Int = 2 << 20
     private static let stepBytes: Int = 1 << 20
     /// Bounds the delay of the first record.
@@ -128,36 +129,45 @@ final class ScatteredRead: Work, @unchecked Sendable {
     private var wanted: ArraySlice<Int64>
     private var keptBytes: Int = 0
     private var stepCount: Int = 0
-    private let reader: LogReader
+    private let reader: TieredReader
     private let bound: Int64
     private let readsCommitted: Bool
     private let scratch: CodecScratch = CodecScratch()
 
     /// - Parameter offsets: ascending, and below `bound`. The last ones may be left unread.
-    init(_ reader: LogReader, offsets: [Int64], bound: Int64, readsCommitted: Bool = false) {
+    init(_ reader: TieredReader, offsets: [Int64], bound: Int64, readsCommitted: Bool = false) {
         (self.reader, wanted, self.bound, self.readsCommitted) = (reader, offsets[...], bound, readsCommitted)
     }
 
-    func step() -> Bool {
+    func run(_ objects: RemoteObjects) throws(RemoteError) {
         var readBytes = 0
         while let offset = wanted.first, readBytes < Self.stepBytes, keptBytes < Self.keptBytesMax {
-            do throws(ReadFailure) { readBytes += try readBatch(at: offset) + 1024 } catch {
+            let read = Result { () throws(RemoteError) in
+                try reader.batches(
+                    from: Offset(offset), maxBytes: 1, bound: Offset(bound), tellsAborted: readsCommitted,
+                    objects)
+            }
+            if case .failure(.pending) = read {
+                // The records that were found do not wait for the bucket.
+                if found.isEmpty { throw .pending }
+                return
+            }
+            do throws(ReadFailure) { readBytes += try add(read, at: offset) + 1024 } catch {
                 failure = failure ?? error
                 wanted.removeFirst()
                 readBytes += 64 << 10
             }
         }
         stepCount += 1
-        return !wanted.isEmpty && keptBytes < Self.keptBytesMax && stepCount < Self.stepsMax
+        if !wanted.isEmpty, keptBytes < Self.keptBytesMax, stepCount < Self.stepsMax { throw .pending }
     }
 
     /// - Returns: the bytes that it has read.
-    private func readBatch(at offset: Int64) throws(ReadFailure) -> Int {
+    private func add(
+        _ read: Result<(bytes: [UInt8], aborted: [AbortedTransaction]), RemoteError>, at offset: Int64
+    ) throws(ReadFailure) -> Int {
         var (bytes, transactions): ([UInt8], [AbortedTransaction]) = ([], [])
-        do throws(LogError) {
-            (bytes, transactions) = try reader.consumerBatches(
-                from: Offset(offset), maxBytes: 1, bound: Offset(bound), tellsAborted: readsCommitted)
-        } catch {
+        do throws(RemoteError) { (bytes, transactions) = try read.get() } catch {
             guard offset < reader.startOffset.value else { throw ReadFailure(error, at: offset) }
         }
         if bytes.isEmpty { missing.append(wanted.removeFirst()) }
@@ -185,23 +195,5 @@ final class ScatteredRead: Work, @unchecked Sendable {
             return false
         }
         return bytes.count
-    }
-}
-
-/// Finds the first offset from a time on, for `share.auto.offset.reset=by_duration`.
-final class StartLookUp: Work, @unchecked Sendable {
-    private(set) var result: Result<Offset?, LogError> = .success(nil)
-    private var lookUp: TimeLookUp
-
-    init(_ lookUp: TimeLookUp) { self.lookUp = lookUp }
-
-    func step() -> Bool {
-        do throws(LogError) {
-            guard case .found(let found) = try lookUp.step() else { return true }
-            result = .success(found?.offset)
-        } catch {
-            result = .failure(error)
-        }
-        return false
     }
 }

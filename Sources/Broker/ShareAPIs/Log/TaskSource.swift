@@ -188,10 +188,10 @@ final class TaskSource {
         else { return }
         isReadingAhead = true
         let read = SequentialRead(
-            log.reader, from: from, bound: bound, readsCommitted: queue.rules.readsCommitted)
-        loop.work.run(read) { [self] in
+            log.records, from: from, bound: bound, readsCommitted: queue.rules.readsCommitted)
+        loop.remote.run(read.run) { [self] _ in
             isReadingAhead = false
-            if let failure = read.failure { pausedUntil.ahead = report(failure, log.reader) }
+            if let failure = read.failure { pausedUntil.ahead = report(failure, log.records) }
             if read.readsCommitted == queue.rules.readsCommitted,
                 read.offset == max(windowEnd, queue.position.nextOffset)
             {
@@ -222,8 +222,8 @@ final class TaskSource {
         let offsets = queue.offsets(.ready, atMost: Self.rereadCountMax).filter { $0 < bound }
         if offsets.isEmpty { return }
         isRereading = true
-        let read = ScatteredRead(log.reader, offsets: offsets, bound: bound, readsCommitted: readsCommitted)
-        loop.work.run(read) { [self] in
+        let read = ScatteredRead(log.records, offsets: offsets, bound: bound, readsCommitted: readsCommitted)
+        loop.remote.run(read.run) { [self] _ in
             (isRereading, emptyScanAt) = (false, nil)
             guard readsCommitted == queue.rules.readsCommitted else { return didRead() }
             if read.failure != nil {
@@ -234,7 +234,7 @@ final class TaskSource {
             {
                 queue.startRound()
             }
-            if let failure = read.failure, case let until = report(failure, log.reader), read.found.isEmpty {
+            if let failure = read.failure, case let until = report(failure, log.records), read.found.isEmpty {
                 pausedUntil.reread = until
             }
             for offset in read.missing { queue.expire(offset) }
@@ -247,7 +247,7 @@ final class TaskSource {
 
     /// - Returns: when to read again.
     @_optimize(none)
-    private func report(_ failure: ReadFailure, _ reader: LogReader) -> Instant? {
+    private func report(_ failure: ReadFailure, _ reader: TieredReader) -> Instant? {
         // Retention has overtaken the read.
         if failure.offset < reader.startOffset.value { return nil }
         if failure.isCorruption {

@@ -3,6 +3,7 @@ import Loops
 import Messages
 import Metadata
 import Partitions
+import RemoteLog
 import Requests
 import Shares
 import Vocabulary
@@ -101,9 +102,10 @@ final class QueueLoad {
         case .latest: finish(at: log.highWatermark)
         case .byDuration(let milliseconds):
             let time = Timestamp(milliseconds: max(0, loop.turn.now.expiryTime.milliseconds - milliseconds))
-            let lookUp = StartLookUp(log.reader.timeLookUp(atOrAfter: time, bound: Offset(log.highWatermark)))
-            loop.work.run(lookUp) { [self] in
-                guard case .success(let offset) = lookUp.result else {
+            let lookUp = TieredLookUp(.time(time), in: log.records, bound: Offset(log.highWatermark))
+            loop.remote.run({ objects throws(RemoteError) in try lookUp.run(objects)?.offset }) {
+                [self] result in
+                guard case .success(let offset) = result else {
                     return completion(.failure(.kafkaStorageError))
                 }
                 finish(at: offset?.value ?? log.highWatermark)

@@ -7,6 +7,9 @@ package import Vocabulary
 
 /// Lists the replicas in each log directory.
 package struct LogDirectoryInventory {
+    /// `remote` is nil unless the partition uses the bucket.
+    package typealias Replica = (index: Int32, bytes: Int64, remote: (bytes: Int64, lagBytes: Int64)?)
+
     package struct Directory {
         package let path: String
         package let isOffline: Bool
@@ -15,7 +18,7 @@ package struct LogDirectoryInventory {
         package let totalBytes: Int64
         package let usableBytes: Int64
         /// By name.
-        package let topics: [(name: String, partitions: [(index: Int32, bytes: Int64)])]
+        package let topics: [(name: String, partitions: [Replica])]
         /// The replica that is being copied into this directory, and how many offsets the copy lacks.
         package let incoming: (id: TopicPartition, lag: Int64)?
     }
@@ -32,13 +35,16 @@ package struct LogDirectoryInventory {
         let named = wanted?.keys.compactMap { loop.image.topicIDs[$0].flatMap { topics[$0] } }
         let listed = (named ?? Array(topics.all.values)).sorted { $0.name < $1.name }
         return loop.directories.enumerated().filter { !$0.element.isMetadataOnly }.map { index, entry in
-            var found: [(name: String, partitions: [(index: Int32, bytes: Int64)])] = []
+            var found: [(name: String, partitions: [Replica])] = []
             for topic in listed {
-                var sizes: [(index: Int32, bytes: Int64)] = []
+                var sizes: [Replica] = []
                 for case let partition? in topic.partitions
                 where partition.disk === entry.disk && isWanted(partition.id) {
                     if let bytes = partition.reader?.byteCount {
-                        sizes.append((partition.id.partition, bytes))
+                        let remote = topic.config.log.tiering.map { _ in
+                            (partition.tier.log?.manifest?.byteCount ?? 0, partition.tier.lagBytes)
+                        }
+                        sizes.append((partition.id.partition, bytes, remote))
                     }
                 }
                 if !sizes.isEmpty { found.append((topic.name, sizes)) }

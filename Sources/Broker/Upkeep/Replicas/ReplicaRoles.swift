@@ -10,6 +10,7 @@ final class ReplicaRoles {
     private let topics: HostedTopics
     private let leaderChanges: LeaderChanges
     private let syncer: PartitionSyncer
+    private var restoring: [Partition] = []
     private var busy: BusyPartitions = BusyPartitions()
 
     init(
@@ -25,11 +26,13 @@ final class ReplicaRoles {
 
     /// - Parameter isNew: the replica does not fetch until `startFetching`.
     func assign(_ state: PartitionState, to partition: Partition, isNew: Bool = false) {
+        updateRemoteLog(of: partition)
         let before = partition.leadership
         guard let loops = partition.become(state, on: loop.nodeID) else {
             return busy.deferState(state, of: partition)
         }
         loop.wake(loops, for: partition)
+        if loop.image.remote.hasLogs, partition.tier.isRestoring { restoring.append(partition) }
         let after = partition.leadership
         if after.isLed { loop.excludeDemoted(from: partition, state) }
         if before == after { return }
@@ -45,6 +48,18 @@ final class ReplicaRoles {
             syncer.sync(partition)
         }
     }
+
+    func updateRemoteLog(of partition: Partition) {
+        guard let log = loop.image.remote[partition.key] else { return }
+        // After tiered storage was switched off, an old backup must not keep a replica from leading.
+        let isAbandoned =
+            !loop.configs.remote.isEnabled && log.manifest?.isBackup == true
+            && partition.logEnd >= log.restoredEnd
+        partition.tier.update(isAbandoned ? nil : log)
+    }
+
+    /// The elected replicas that must be restored from the bucket, since the last call.
+    func takeRestoring() -> [Partition] { exchange(&restoring, with: []) }
 
     func startFetching(_ partition: Partition) {
         // A log move or a re-created log may have replaced it meanwhile.

@@ -12,17 +12,20 @@ final class LogMaintenance {
     private let disks: DiskMonitor
     private let provisioner: LogProvisioner
     private let isr: ISRProposer
+    private let tiering: TieredStorage
     private let savedTails: SavedTailMonitor
     private let roundEnded: () -> Void
 
     init(
         loop: ControlEnvironment, disks: DiskMonitor, provisioner: LogProvisioner, isr: ISRProposer,
+        tiering: TieredStorage,
         roundEnded: @escaping () -> Void
     ) {
         self.loop = loop
         self.disks = disks
         self.provisioner = provisioner
         self.isr = isr
+        self.tiering = tiering
         savedTails = SavedTailMonitor(loop: loop, provisioner: provisioner)
         self.roundEnded = roundEnded
     }
@@ -51,14 +54,17 @@ final class LogMaintenance {
         for (partition, loops) in round.advanced { loop.wake(loops, for: partition) }
         for (partition, segments, start, loops) in round.deletions {
             loop.wake(loops, for: partition)
+            if segments.isEmpty { continue }
             let bytes = segments.reduce(0) { $0 + $1.sizeBytes }
             loop.log(
                 .info, "Retention deleted log segments.",
                 partition.id.logFields + [
-                    ("segments", "\(segments.count)"), ("log.start.offset", "\(start)"),
+                    ("segments", "\(segments.count)"),
+                    (partition.tier.isTiered ? "local.log.start.offset" : "log.start.offset", "\(start)"),
                     ("bytes", "\(bytes)"),
                 ])
         }
+        for partition in round.awaitingUpload { tiering.localRetentionBlocked(in: partition) }
         for partition in round.overProducerLimit {
             loop.log(
                 .warning,

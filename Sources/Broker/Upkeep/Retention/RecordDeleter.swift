@@ -16,10 +16,12 @@ package final class RecordDeleter {
     private static let syncWaitMaxMs: Int32 = 30_000
 
     private let loop: ControlEnvironment
+    private let controller: ControllerClient
     private let disks: DiskMonitor
     private var waits: DeletionWaits = DeletionWaits()
 
-    init(loop: ControlEnvironment, disks: DiskMonitor) {
+    init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor) {
+        self.controller = controller
         self.loop = loop
         self.disks = disks
     }
@@ -46,13 +48,13 @@ package final class RecordDeleter {
             }
             return isPending() ? (deletion.partition, isPending) : nil
         }
-        if pending.isEmpty { return start(deletions, stalled: [], deadline, completion) }
+        if pending.isEmpty { return trimRemote(deletions, stalled: [], deadline, completion) }
         // Kafka succeeds here with any timeout, including 0.
         let waitMs = min(max(timeoutMs, PendingFsync.waitMaxMs), Self.syncWaitMaxMs)
         waits.add(
             DeletionWaits.SyncWait(pending: pending, deadline: loop.now.adding(milliseconds: Int64(waitMs))) {
                 [unowned self] stalled in
-                start(deletions, stalled: Set(stalled), deadline, completion)
+                trimRemote(deletions, stalled: Set(stalled), deadline, completion)
             })
     }
 
@@ -71,8 +73,44 @@ package final class RecordDeleter {
 
     /// - Parameter stalled: the partitions whose high watermark did not move in time. Nothing is deleted from them.
     @_optimize(none)
-    private func start(
+    private func trimRemote(
         _ deletions: [Deletion], stalled: Set<TopicPartition>, _ deadline: Instant,
+        _ completion: @escaping ([Outcome]) -> Void
+    ) {
+        let topology = loop.broker.topology.current()
+        var (resolved, errors, pendingCount) = (deletions, [Int: ErrorCode](), 1)
+        let finishOne = { [unowned self] in
+            pendingCount -= 1
+            if pendingCount == 0 { start(resolved, errors: errors, deadline, completion) }
+        }
+        for (position, deletion) in deletions.enumerated() {
+            if stalled.contains(deletion.partition) { errors[position] = .requestTimedOut }
+            // The metadata has the log start of a partition that uses the bucket, and must change first.
+            guard errors[position] == nil,
+                let partition = try? target(of: deletion, in: topology).get().partition,
+                partition.tier.isTiered || partition.tier.log?.manifest != nil
+            else { continue }
+            let end = deletion.offset == -1 ? partition.highWatermark : Offset(deletion.offset)
+            guard end >= 0, end <= partition.highWatermark else {
+                errors[position] = .offsetOutOfRange
+                continue
+            }
+            (resolved[position].offset, pendingCount) = (end.value, pendingCount + 1)
+            let limit = max(deadline, loop.now.adding(milliseconds: Int64(PendingFsync.waitMaxMs)))
+            controller.submit(
+                .remote(.trim(partition.key, partition.leaderEpoch, start: end)), deadline: limit
+            ) {
+                errors[position] = $0.error.map { $0.code == .notController ? .requestTimedOut : $0.code }
+                finishOne()
+            }
+        }
+        finishOne()
+    }
+
+    /// - Parameter errors: of the deletions that have failed already, by position.
+    @_optimize(none)
+    private func start(
+        _ deletions: [Deletion], errors: [Int: ErrorCode], _ deadline: Instant,
         _ completion: @escaping ([Outcome]) -> Void
     ) {
         let topology = loop.broker.topology.current()
@@ -81,8 +119,7 @@ package final class RecordDeleter {
         for (position, deletion) in deletions.enumerated() {
             switch target(of: deletion, in: topology) {
             case .failure(let error): outcomes[position].error = error
-            case .success where stalled.contains(deletion.partition):
-                outcomes[position].error = .requestTimedOut
+            case .success where errors[position] != nil: outcomes[position].error = errors[position]!
             case .success(let target):
                 targets.append(target)
                 positions.append(position)
@@ -98,7 +135,8 @@ package final class RecordDeleter {
                 if let error = outcome.failure { disks.failed(partition.disk, error) }
                 switch outcome.result {
                 case .failure(let error): outcomes[position].error = error
-                case .success(let start):
+                case .success(let localStart):
+                    let start = partition.tier.isTiered ? partition.tier.logStart : localStart
                     outcomes[position].start = start
                     deleted.append((partition, start))
                     awaited.append(position)

@@ -183,6 +183,11 @@ final class Upkeep {
         waiting[entry.directory].chores.append((partition.key, .retention))
     }
 
+    func requestRetention(in partition: Partition) {
+        guard let entry = entries[partition.key], entry.partition === partition else { return }
+        waiting[entry.directory].chores.append((partition.key, .retention))
+    }
+
     /// Retention, also by size, would otherwise wait until the clock has caught up.
     private func clockWentBack(to time: Timestamp) {
         for partition in partitions() {

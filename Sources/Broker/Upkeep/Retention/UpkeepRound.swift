@@ -47,6 +47,8 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private(set) var expiries: [(partition: Partition, expiry: LogExpiry)] = []
     /// Partitions that expire producers early, because they have too many.
     private(set) var overProducerLimit: [Partition] = []
+    /// Tiered logs whose local retention is due for records that are not uploaded.
+    private(set) var awaitingUpload: [Partition] = []
     private(set) var syncs: [SyncRequest] = []
     /// Replicas that have been behind for too long are not in sync.
     private(set) var proposals: [PartitionProposal] = []
@@ -106,10 +108,12 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private func applyRetention(to partition: Partition) {
         // A follower deletes only what its leader has deleted, whatever its own clock and settings say. But a broker
         // whose disk is too full for the metadata log must free space before it can follow a leader again.
-        let decides = partition.isLed || partition.isSuspended && partition.disk.standing == .full
-        if !partition.storage.needsRetention(appliesPolicy: decides, now: now), let status = partition.storage.statusIfClosed(now: now) {
+        let (isTiered, needsTrim) = (partition.tier.isTiered, partition.tier.needsTrim)
+        let decides = !isTiered && (partition.isLed || partition.isSuspended && partition.disk.standing == .full)
+        if !needsTrim, !partition.storage.needsRetention(appliesPolicy: decides || isTiered, now: now), let status = partition.storage.statusIfClosed(now: now) {
             return sights.append((partition, status))
         }
+        if isTiered || needsTrim, !partition.tier.isRestoring { evict(from: partition) }
         let scope = PartitionStorage.RetentionScope(at: expiryTime, expiryEnd: decides ? expiryEnd(of: partition) : Offset(.max), appliesPolicy: decides)
         if let start = attempt(try partition.storage.startAfterRetention(scope)) ?? nil {
             // Without room for it retention goes on: it makes some.
@@ -118,6 +122,17 @@ final class UpkeepRound: Work, @unchecked Sendable {
         guard let (deleted, start, sight) = attempt(try partition.storage.applyRetention(scope, now: now)) else { return }
         sights.append((partition, sight))
         if !deleted.isEmpty { deletions.append((partition, deleted, start, partition.startMoved(to: start))) }
+    }
+
+    /// Deletes local records that the bucket has, or that `RemoteRetention` has deleted.
+    private func evict(from partition: Partition) {
+        guard let (end, isBlocked) = attempt(try partition.tier.evictionEnd(at: expiryTime)), let start = partition.reader?.startOffset else { return }
+        if isBlocked { awaitingUpload.append(partition) }
+        if end > start { try? checkpoints?.willDelete(partition.id, partition.topicID, below: end) }
+        guard let deleted = attempt(try partition.tier.evict(before: end, now: now)), let new = partition.reader?.startOffset,
+            new > start || !deleted.isEmpty
+        else { return }
+        deletions.append((partition, deleted, new, partition.startMoved(to: new)))
     }
 
     /// How far `retention.ms` may delete now. The rest waits for a `RetentionCheck`.

@@ -2,7 +2,7 @@ package import Logging
 package import Loops
 import Partitions
 package import Platform
-import Ports
+package import Ports
 import Synchronization
 import Vocabulary
 
@@ -23,6 +23,7 @@ package struct ReactorSettings: Sendable {
     package var lookupMs: Int64 = 30_000
     /// Nil: the system's resolver.
     package var resolver: ResolverPool?
+    package var objectStore: (any ObjectStore)?
     /// `connection.authentication.timeout.ms`
     package var authenticationTimeoutMs: Int64 = 10_000
     /// By listener name, for accepting and for dialing. A listener without an entry is plaintext.
@@ -116,6 +117,12 @@ final class LoopContext: Sendable {
             case .post(let mail): post(mail)
             case .log(let line): logger.log(line)
             case .work(let request): workPool.run(request)
+            case .object(let request, let mail):
+                guard let store = settings.objectStore else {
+                    post(mail(.failure(.noStore)))
+                    continue
+                }
+                store.submit(request) { [post] in post(mail($0)) }
             case .dial(let wanted): dial(wanted)
             case .up: gate.open(.up)
             case .failed(let error): gate.open(.failed(error))

@@ -2,6 +2,8 @@ import Glibc
 import Logging
 import Loops
 import Metadata
+import ObjectStores
+import Ports
 import Synchronization
 import Vocabulary
 
@@ -52,6 +54,14 @@ package struct ConfigReport {
         entries += resolved.ignored.map {
             Entry(name: $0.name, value: nil, place: $0.place, status: .noEffect, reason: $0.reason)
         }
+    }
+
+    /// Writes, reads, lists and deletes an object.
+    /// - Returns: why that failed, or nil.
+    package func probeObjectStore() -> String? {
+        guard let store = settings.objectStore else { return ObjectError.noStore.description }
+        do { try StoreProbe.run(store) } catch { return error.description }
+        return nil
     }
 
     /// Reads the stored values from the broker's metadata log.

@@ -4,6 +4,7 @@ import Glibc
 package import Host
 package import Loops
 import Metadata
+import ObjectStores
 import Partitions
 import Platform
 import TLS
@@ -41,6 +42,7 @@ package struct BrokerSettings: Sendable {
     /// The listeners that use TLS.
     package var tls: [TLSListenerSettings]
     package var saslServices: SASLServices
+    var objectStore: StoreSettings?
     /// Logged at the start.
     package var warnings: [LogLine] = []
     /// Set by the operator, accepted, and without effect yet.
@@ -155,6 +157,7 @@ package struct BrokerSettings: Sendable {
         withoutEffect += security.unapplied(isSecured: isSecured, hasAuthorizer: broker.authorizer != nil, &reader)
         let certified = tls.filter { $0.settings.clientAuthentication == .required }.map(\.name)
         warnings = SecurityWarnings(self, superUsers: superUsers, certified: Set(certified)).lines
+        objectStore = reader.objectStore(warnings: &warnings)
         if logDirs.isEmpty { reader.add("log.dirs", "no directory is set; list at least one") }
         if Set(logDirs).count != logDirs.count { reader.add("log.dirs", "a directory is listed twice; remove the duplicate") }
         if journalDirs.count != logDirs.count {

@@ -78,7 +78,7 @@ enum ForeignProperties {
             return "only Cruise Control's Java plugin reads it; remove it"
         }
         if ["rsm.config.", "rlmm.config."].contains(where: name.hasPrefix) {
-            return "tiered storage is not supported; remove it"
+            return "tiered storage needs no plugin; set remote.storage.url instead"
         }
         return nil
     }

@@ -4,11 +4,12 @@ import Metadata
 
 /// Lowers the defaults of the large memory limits on a host or in a container that is too small for them.
 package enum MemoryDefaults {
-    /// Each limit may take one part in `divisor` of the memory. Together they take half, and from 2 GiB none is lowered.
+    /// Each limit may take one part in `divisor` of the memory. Together they take about half, and from 2 GiB none is lowered.
     private static let shares = [
         (name: "queued.max.request.bytes", divisor: 8),
         (name: "offsets.memory.max.bytes", divisor: 4),
         (name: "log.cleaner.dedupe.buffer.size", divisor: 8),
+        (name: "remote.storage.cache.bytes", divisor: 16),
     ]
     private static let bytesMin = 1 << 20
 

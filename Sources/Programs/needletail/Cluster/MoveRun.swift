@@ -27,9 +27,9 @@ struct MoveRun {
         let bytes = moves.reduce(0) { $0 + $1.bytes }
         if options.dryRun {
             for move in moves {
-                print("\(move.name.topic)-\(move.name.partition) to \(move.replicas.map { "\($0)" }.joined(separator: ",")), \(size(move.bytes))")
+                print("\(move.name.topic)-\(move.name.partition) to \(move.replicas.map { "\($0)" }.joined(separator: ",")), \(sizeText(move.bytes))")
             }
-            return print("\(count(moves.count, "partition")) and \(size(bytes)) would move")
+            return print("\(count(moves.count, "partition")) and \(sizeText(bytes)) would move")
         }
         if moves.isEmpty { return }
         let topics = Set(moves.filter { $0.bytes > 0 }.map(\.name.topic)).sorted()
@@ -47,7 +47,7 @@ struct MoveRun {
         // Who was put first shall lead.
         let names = Set(moves.map(\.name.topic)).sorted().map { topic in (topic, cluster.partitions.count { $0.name.topic == topic }) }
         _ = try asking { try session.call(AdminRequests.elect(names, unclean: false)) }
-        print("\(count(moves.count, "partition")) and \(size(bytes)) moved")
+        print("\(count(moves.count, "partition")) and \(sizeText(bytes)) moved")
     }
 
     private func move(_ moves: [BalancePlan.Move], _ bytes: Int64) throws {
@@ -72,7 +72,7 @@ struct MoveRun {
                 moved += move.bytes
             }
             let done = moves.count - waiting.count - underWay.count
-            if done != reported { complain("\(done) of \(count(moves.count, "partition")) moved, \(size(moved)) of \(size(bytes))") }
+            if done != reported { complain("\(done) of \(count(moves.count, "partition")) moved, \(sizeText(moved)) of \(sizeText(bytes))") }
             reported = done
             if !underWay.isEmpty { usleep(500_000) }
         }
@@ -165,12 +165,5 @@ struct MoveRun {
                 try session.succeed(AdminRequests.alterTopicConfigs(throttle.resource.name, set: throttle.values, delete: gone))
             }
         }
-    }
-
-    private func size(_ bytes: Int64) -> String {
-        let units = ["B", "kB", "MB", "GB", "TB"]
-        var (value, unit) = (Double(bytes), 0)
-        while value >= 1000, unit < units.count - 1 { (value, unit) = (value / 1000, unit + 1) }
-        return unit == 0 ? "\(bytes) B" : "\((value * 10).rounded() / 10) \(units[unit])"
     }
 }

@@ -16,11 +16,16 @@ struct ConfigCheck: ParsableCommand {
               needletail config check server.properties
               needletail config check server.properties --bootstrap broker1:9092
               needletail config check --env --json
+              needletail config check server.properties --probe-bucket
             """)
 
     @OptionGroup var source: ConfigSourceOptions
     @Flag(help: "Exit with 2 if there is a warning, or a property that the broker would warn about.")
     var strict: Bool = false
+    @Flag(
+        help:
+            "Also write, read, list and delete an object at remote.storage.url, and exit with 1 if that fails."
+    ) var probeBucket: Bool = false
     @Flag(help: "Print the report as JSON.") var json: Bool = false
     @OptionGroup var connection: ConnectionOptions
 
@@ -42,6 +47,12 @@ struct ConfigCheck: ParsableCommand {
             Self.printText(report, isCompared: storedSource != nil)
         }
         if !report.errors.isEmpty { throw ExitCode.failure }
+        if probeBucket {
+            if let problem = report.probeObjectStore() {
+                throw Failure.failed("cannot use the object store: \(problem)")
+            }
+            if !json { print("The object store works.") }
+        }
         if strict, !report.warnings.isEmpty || properties.resolved.ignored.contains(where: \.deservesWarning)
         {
             throw ExitCode(2)

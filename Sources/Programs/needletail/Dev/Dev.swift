@@ -22,6 +22,7 @@ struct Dev: ParsableCommand {
               needletail dev --data /tmp/play --port 0
               needletail dev --brokers 3
               needletail dev --secure
+              needletail dev --tiered
             """)
 
     @Option(
@@ -47,6 +48,9 @@ struct Dev: ParsableCommand {
 
     @Flag(name: .long, help: "Enable TLS, SASL and ACLs, with generated credentials.")
     var secure = false
+
+    @Flag(name: .long, help: "Enable tiered storage, with the directory DATA-bucket as the object store and short intervals.")
+    var tiered = false
 
     @Flag(name: .long, help: "Restart a broker that exits. Requires --brokers 2 or more.")
     var restart = false
@@ -75,6 +79,7 @@ struct Dev: ParsableCommand {
     func run() throws {
         let directory = data ?? (brokers == 1 ? "needletail-data" : "needletail-data-\(brokers)") + (secure ? "-secure" : "")
         try DevSecurity.check(directory, isSecure: secure)
+        let override = try (tiered ? Self.tieringProperties(directory) : []) + override
         if brokers > 1 || secure {
             let cluster = DevCluster(
                 directory: directory, count: brokers, port: port, httpPort: httpPort, zookeeperPort: zookeeperPort, overrides: override,
@@ -94,5 +99,14 @@ struct Dev: ParsableCommand {
         // As in the configuration that Kafka comes with: nobody waits for more members to come.
         properties.setDefault("group.initial.rebalance.delay.ms", "0")
         runBroker(properties, logging, mayMove: true)
+    }
+
+    /// The store is beside the data directory, so that it survives for a restore.
+    private static func tieringProperties(_ directory: String) throws -> [String] {
+        let path = try absolutePath(directory).split(separator: "/").filter { $0 != "." }.joined(separator: "/")
+        return [
+            "remote.log.storage.system.enable=true", "remote.storage.url=file:///\(path)-bucket", "remote.log.manager.task.interval.ms=1000",
+            "remote.storage.upload.interval.ms=10000", "log.retention.check.interval.ms=1000",
+        ]
     }
 }

@@ -25,3 +25,20 @@ func environmentValue(_ name: String) -> String? {
     guard let value = getenv(name), value.pointee != 0 else { return nil }
     return String(cString: value)
 }
+
+func sizeText(_ bytes: Int64) -> String {
+    let units = ["B", "kB", "MB", "GB", "TB"]
+    var (value, unit) = (Double(bytes), 0)
+    while value >= 1000, unit < units.count - 1 { (value, unit) = (value / 1000, unit + 1) }
+    return unit == 0 ? "\(bytes) B" : "\((value * 10).rounded() / 10) \(units[unit])"
+}
+
+func absolutePath(_ path: String) throws -> String {
+    if path.hasPrefix("/") { return path }
+    guard let directory = getcwd(nil, 0) else {
+        throw Failure.failed(
+            "cannot find the current directory: \(String(cString: strerror(errno))); use absolute paths")
+    }
+    defer { free(directory) }
+    return "\(String(cString: directory))/\(path)"
+}

@@ -52,10 +52,6 @@ struct ProfileDraft {
             !path.hasPrefix("/"),
             !path.hasPrefix("${")
         else { return value }
-        guard let directory = getcwd(nil, 0) else {
-            throw Failure.failed("cannot find the current directory: \(describe(errno)); use absolute paths")
-        }
-        defer { free(directory) }
-        return "\(scheme)\(String(cString: directory))/\(path)"
+        return "\(scheme)\(try absolutePath(String(path)))"
     }
 }

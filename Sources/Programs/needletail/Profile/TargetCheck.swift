@@ -17,10 +17,13 @@ enum Impact: Comparable {
         case let request as OffsetCommitRequest: self = request.memberId.isEmpty ? .destructive : .change
         case let request as ElectLeadersRequest: self = request.electionType == 0 ? .change : .destructive
         case let request as UpdateFeaturesRequest: self = request.validateOnly ? .readOnly : .destructive
+        case let request as RestoreClusterRequest:
+            self = request.validateOnly ? .readOnly : request.originalIsGone ? .destructive : .change
         case let request as CreateTopicsRequest: self = request.validateOnly ? .readOnly : .change
         case let request as IncrementalAlterConfigsRequest:
             let words = request.resources.flatMap(\.configs).flatMap { $0.name.split(separator: ".") }
-            let mayDeleteRecords = words.contains("retention") || words.contains("cleanup")
+            let mayDeleteRecords =
+                words.contains("retention") || words.contains("cleanup") || words.contains("remote")
             self = request.validateOnly ? .readOnly : mayDeleteRecords ? .destructive : .change
         case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
             is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,

@@ -1,0 +1,77 @@
+package import Loops
+package import Messages
+import Metadata
+package import Requests
+package import Upkeep
+package import Vocabulary
+
+/// RestoreCluster (9005): fills an empty cluster from a restore point, or takes over the original's objects.
+package final class RestoreClusterHandler: AnyBrokerHandler {
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+
+    package init(loop: ControlEnvironment, controller: ControllerClient) {
+        (self.loop, self.controller) = (loop, controller)
+    }
+
+    /// It uses the broker's credentials at a location of the caller's choice, and adds users and ACLs.
+    package static func accesses(of request: RestoreClusterRequest, version: Int16) -> [Access] {
+        [Access(.alter, .cluster), .clusterAction]
+    }
+
+    package static func errorResponse(to request: RestoreClusterRequest, _ error: ErrorCode, version: Int16)
+        -> RestoreClusterResponse
+    {
+        var response = RestoreClusterResponse()
+        response.errorCode = error.rawValue
+        return response
+    }
+
+    package func handle(_ request: RestoreClusterRequest, _ reply: Reply<RestoreClusterResponse>) {
+        let restore = ClusterRestore(loop: loop, controller: controller) { result in
+            var response = (try? result.get()).map(Self.describe) ?? RestoreClusterResponse()
+            if case .failure(let error) = result {
+                (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
+            }
+            reply.send(response)
+        }
+        if request.originalIsGone {
+            return restore.ownSources(force: request.force, isDryRun: request.validateOnly)
+        }
+        restore.restore(
+            from: request.url, history: request.history == .zero ? nil : request.history,
+            isDryRun: request.validateOnly)
+    }
+
+    private static func describe(_ plan: RestorePlan) -> RestoreClusterResponse {
+        var response = RestoreClusterResponse()
+        (response.clusterId, response.history, response.timestamp) = (
+            plan.clusterID, plan.history, plan.time.milliseconds
+        )
+        (response.users, response.acls, response.quotas) = (
+            Int32(plan.counts.users), Int32(plan.counts.acls), Int32(plan.counts.quotas)
+        )
+        (response.znodes, response.warnings) = (Int64(plan.counts.znodes), plan.warnings)
+        response.topics = plan.topics.map { planned in
+            var topic = RestoreClusterResponse.RestoredTopic()
+            (topic.name, topic.partitions, topic.replicationFactor) = (
+                planned.name, planned.partitions, Int32(planned.replicationFactor)
+            )
+            (topic.remoteBytes, topic.hasRecords) = (planned.remoteBytes, planned.hasRecords)
+            return topic
+        }
+        return response
+    }
+}
+
+extension RestoreClusterHandler: AuditedHandler {
+    package static func changes(
+        _ request: RestoreClusterRequest, _ response: RestoreClusterResponse, version: Int16
+    ) -> [AdminChange] {
+        let change =
+            request.originalIsGone
+            ? "take over the original cluster's objects" : "restore history \(response.history)"
+        return request.validateOnly
+            ? [] : [AdminChange(Access(.alter, .cluster), change, error: response.errorCode)]
+    }
+}

@@ -1,0 +1,92 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Records
+import RemoteLog
+import Requests
+import Vocabulary
+
+/// The state of a Fetch request that reads from the bucket.
+struct RemoteFetch {
+    /// Until when it waits if it has nothing else to return.
+    var deadline: Instant?
+    var loading: Set<RemoteItem> = []
+}
+
+/// Serves the partitions of a consumer's fetch whose records are in the bucket.
+struct RemoteFetches {
+    /// A client that does not wait takes an empty response for the end of the log. It gets an error after this time.
+    private static let immediateWaitMs: Int64 = 5000
+
+    let loop: LoopEnvironment
+
+    /// Adds the partition's records or its error, or begins to load them.
+    /// - Returns: whether there were records.
+    func collect(
+        _ read: Partition.Read, _ slot: Int, of wait: FetchWait, maxBytes: Int, minOneBatch: Bool,
+        into found: inout FetchFound
+    ) -> Bool {
+        let (entry, objects) = (wait.set[slot], loop.remote.makeObjects())
+        var part = FetchFound.Part(slot: slot, read: read)
+        defer { loop.remote.readAhead(for: objects) }
+        do throws(RemoteError) {
+            guard let partition = entry.partition, let local = partition.reader,
+                let remote = try TieredReader(partition, local).remote(at: entry.fetchOffset, objects)
+            else { throw .local(.stale) }
+            let batches = try remote.batches(
+                from: entry.fetchOffset, maxBytes: maxBytes, minOneBatch: minOneBatch,
+                tellsAborted: wait.isolation == .readCommitted)
+            (part.records, part.read.aborted) = (batches.bytes, batches.aborted)
+            // Compaction had removed everything up to the local log.
+            if part.records.isEmpty, minOneBatch {
+                part.records = gapBatches(entry.fetchOffset.value..<remote.bound.value, leaderEpoch: -1)
+            }
+            if part.records.isEmpty { return false }
+            (found.byteCount, found.isDue) = (found.byteCount + part.records.count, true)
+        } catch {
+            switch error {
+            case .pending:
+                guard load(objects.wanted, for: wait, &found), wait.maxWaitMs <= 0 else { return false }
+            // This does not end the wait, or the client would poll its other partitions in a tight loop.
+            case .store(let cause): loop.remote.report(cause)
+            case .local: found.isDue = true
+            }
+            part.read.error = error.code
+        }
+        found.parts.append(part)
+        return !part.records.isEmpty
+    }
+
+    /// - Returns: whether the request has waited long enough.
+    private func load(_ items: [RemoteItem], for wait: FetchWait, _ found: inout FetchFound) -> Bool {
+        let deadline = wait.remote.deadline ?? loop.now.adding(milliseconds: waitMs(of: wait))
+        wait.remote.deadline = deadline
+        for item in items where !wait.remote.loading.contains(item) {
+            // Partitions that the response has no room for load on a later request.
+            if item.hasRecords, found.loadingBytes > wait.maxBytes { continue }
+            let isLoading = loop.remote.load(item) { [weak wait, unowned loop] _ in
+                guard let wait else { return }
+                wait.remote.loading.remove(item)
+                if wait.remote.loading.isEmpty || loop.now >= deadline { wait.resume() }
+            }
+            if isLoading {
+                wait.remote.loading.insert(item)
+            } else {
+                found.recheckAt = Instant.earliest(
+                    found.recheckAt, loop.now.adding(milliseconds: RemoteIO.retryMs))
+            }
+        }
+        for item in items where item.hasRecords { found.loadingBytes += item.range.bytes.count }
+        guard loop.now < deadline else { return true }
+        (found.awaitsRemote, found.recheckAt) = (true, Instant.earliest(found.recheckAt, deadline))
+        return false
+    }
+
+    private func waitMs(of wait: FetchWait) -> Int64 {
+        max(
+            Int64(loop.configs.number("remote.fetch.max.wait.ms")),
+            wait.maxWaitMs <= 0 ? Self.immediateWaitMs : 0)
+    }
+}

@@ -1,0 +1,177 @@
+import CommitLog
+import Metadata
+package import Partitions
+package import Ports
+package import RemoteLog
+package import Vocabulary
+
+/// One loop's requests to the object store. No thread waits for them.
+package final class RemoteIO {
+    package typealias Schedule = (Instant, @escaping () -> Void) -> Void
+
+    /// The loop does not touch what `body` captures until the work returns.
+    private final class Operation<Value>: Work, @unchecked Sendable {
+        let objects: RemoteObjects
+        private(set) var result: Result<Value, RemoteError> = .failure(.pending)
+        private let body: (RemoteObjects) throws(RemoteError) -> Value
+
+        init(_ objects: RemoteObjects, _ body: @escaping (RemoteObjects) throws(RemoteError) -> Value) {
+            (self.objects, self.body) = (objects, body)
+        }
+
+        func step() -> Bool {
+            do { result = .success(try body(objects)) } catch { result = .failure(error) }
+            guard case .failure(.pending) = result else { return false }
+            return objects.wanted.isEmpty && objects.readAhead.isEmpty
+        }
+    }
+
+    /// While the cache is full of unread data, or the rate limit is reached.
+    package static let retryMs: Int64 = 20
+
+    private let loop: LoopID
+    private let broker: Broker
+    private let turn: LoopTurn
+    private let work: BackgroundWork
+    private let schedule: Schedule
+    private var outageLine: RepeatedLine = RepeatedLine()
+    private var lossLine: RepeatedLine = RepeatedLine()
+
+    package init(
+        loop: LoopID, broker: Broker, turn: LoopTurn, work: BackgroundWork, schedule: @escaping Schedule
+    ) {
+        (self.loop, self.broker, self.turn, self.work, self.schedule) = (loop, broker, turn, work, schedule)
+    }
+
+    private var now: Instant { turn.now.instant }
+
+    // MARK: - Requests
+
+    /// - Parameter decode: runs on the store's thread.
+    package func send<Value: Sendable>(
+        _ operation: ObjectRequest.Operation, at url: String? = nil,
+        decode: @escaping @Sendable (ObjectResponse) -> Result<Value, ObjectError>,
+        completion: @escaping (Result<Value, ObjectError>) -> Void
+    ) {
+        let (callback, remote) = (LoopCallback(on: loop, completion), broker.remote)
+        turn.emit(
+            .object(ObjectRequest(operation, at: url)) { result in
+                remote.count { counters in
+                    counters.requests += 1
+                    switch (operation, result) {
+                    case (_, .failure): counters.failedRequests += 1
+                    case (.put(_, let bytes), _): counters.uploadedBytes += UInt64(bytes.count)
+                    case (.delete(let keys), _): counters.deletedObjects += UInt64(keys.count)
+                    case (_, .success(let response)): counters.downloadedBytes += UInt64(response.bytes.count)
+                    }
+                }
+                return callback.mail(result.flatMap(decode))
+            })
+    }
+
+    package func send(
+        _ operation: ObjectRequest.Operation, at url: String? = nil,
+        completion: @escaping (ObjectResult) -> Void
+    ) {
+        send(operation, at: url, decode: { .success($0) }, completion: completion)
+    }
+
+    // MARK: - Cached reads
+
+    package func makeObjects() -> RemoteObjects { RemoteObjects(broker.remote.cache, now: now) }
+
+    /// Calls `body` in the work pool until it does not throw `pending`, and loads what it wants in between.
+    package func run<Value>(
+        _ body: @escaping (RemoteObjects) throws(RemoteError) -> Value,
+        completion: @escaping (Result<Value, RemoteError>) -> Void
+    ) {
+        resume(Operation(makeObjects(), body), completion)
+    }
+
+    private func resume<Value>(
+        _ operation: Operation<Value>, _ completion: @escaping (Result<Value, RemoteError>) -> Void
+    ) {
+        let objects = operation.objects
+        if let item = objects.wanted.first {
+            let isLoading = load(item) { [unowned self] in
+                objects.pin(item, $0, now: now)
+                resume(operation, completion)
+            }
+            if !isLoading {
+                schedule(now.adding(milliseconds: Self.retryMs)) { [unowned self] in
+                    resume(operation, completion)
+                }
+            }
+            return readAhead(for: objects)
+        }
+        readAhead(for: objects)
+        work.run(operation) { [unowned self] in
+            if case .failure(.pending) = operation.result { return resume(operation, completion) }
+            readAhead(for: objects)
+            if case .failure(.store(let error)) = operation.result { report(error) }
+            completion(operation.result)
+        }
+    }
+
+    package func readAhead(for objects: RemoteObjects) {
+        for item in exchange(&objects.readAhead, with: []) {
+            guard load(item, completion: nil) else { return }
+        }
+    }
+
+    /// - Returns: false if the caller must try again later. `completion` is not called then.
+    package func load(_ item: RemoteItem, completion: ((RemoteCache.Loaded) -> Void)?) -> Bool {
+        let (remote, waiter) = (broker.remote, completion.map { LoopCallback(on: loop, $0) })
+        let isLimited = loop != .control && item.hasRecords
+        switch remote.cache.admit(
+            item, waiter: waiter, mayDownload: !isLimited || remote.fetchRate.nextFree(after: now) == nil,
+            now: now)
+        {
+        case .refused: return false
+        case .loading: break
+        case .cached(let loaded): if let waiter { turn.emit(.post(waiter.mail(loaded))) }
+        case .admitted:
+            if isLimited { remote.fetchRate.charge(item.range.bytes.count, at: now) }
+            let url = broker.topology.current().image.remote.source(item.name.history)?.url
+            send(.get(item.key, item.range.bytes), at: url, decode: { item.decode($0.bytes) }) {
+                [unowned self] loaded in
+                for case let waiter as LoopCallback<RemoteCache.Loaded> in remote.cache.complete(
+                    item, with: loaded, now: now)
+                {
+                    turn.emit(.post(waiter.mail(loaded)))
+                }
+            }
+        }
+        return true
+    }
+
+    /// Clients see only an error code. The control loop logs its own failures.
+    package func report(_ error: ObjectError) {
+        guard loop != .control else { return }
+        if error.isDataLoss { broker.remote.count { $0.lostReads += 1 } }
+        guard let count = error.isDataLoss ? lossLine.occurred(at: now) : outageLine.occurred(at: now) else {
+            return
+        }
+        turn.log(
+            error.isDataLoss ? .error : .warning,
+            error.isDataLoss
+                ? "Remote data is missing or corrupt. Put the object back, or skip it with 'needletail topic trim'."
+                : "Cannot read from the object store.",
+            [("reason", error.description), ("reads", "\(count)")])
+    }
+}
+
+extension RemoteError {
+    /// What a client is told.
+    package var code: ErrorCode {
+        switch self {
+        case .local(.stale), .local(.offsetOutOfRange): .notLeaderOrFollower
+        default: .kafkaStorageError
+        }
+    }
+}
+
+extension ObjectError {
+    package static let noStore: ObjectError = ObjectError(
+        .refused, "this broker needs \(TieringConfig.systemEnable)=true and \(TieringConfig.url)")
+}

@@ -1,0 +1,33 @@
+package import RemoteLog
+import Synchronization
+
+/// What a broker's loops share of tiered storage.
+package final class RemoteStorage: Sendable {
+    package struct Counters: Sendable {
+        package var requests: UInt64 = 0
+        package var failedRequests: UInt64 = 0
+        /// Reads for clients that found an object missing or corrupt.
+        package var lostReads: UInt64 = 0
+        package var uploadedBytes: UInt64 = 0
+        package var downloadedBytes: UInt64 = 0
+        package var deletedObjects: UInt64 = 0
+        /// Of the partitions that this broker leads.
+        package var remoteBytes: Int64 = 0
+        package var remoteSegments: Int64 = 0
+        package var lagBytes: Int64 = 0
+        package var restoringPartitions: Int = 0
+        /// `remote.storage.upload.interval.ms`. Nil without tiered storage.
+        package var uploadIntervalMs: Int64?
+        /// Without a restore point, the time since the broker began to use tiered storage.
+        package var restorePointAgeMs: Int64 = 0
+    }
+
+    package let cache: RemoteCache = RemoteCache()
+    package let copyRate: ByteRate = ByteRate()
+    package let fetchRate: ByteRate = ByteRate()
+    private let values: Mutex<Counters> = Mutex(Counters())
+
+    package var counters: Counters { values.withLock { $0 } }
+
+    package func count(_ change: (inout Counters) -> Void) { values.withLock { change(&$0) } }
+}

@@ -1,0 +1,146 @@
+package import CommitLog
+package import Metadata
+import Synchronization
+package import Vocabulary
+
+/// What tiered storage may do with a replica.
+package struct PartitionTier {
+    fileprivate let partition: Partition
+
+    var state: TierState { partition.standing.withLock { $0.tier } }
+
+    package var log: RemoteLogState? { state.log }
+    package var isTiered: Bool { state.isTiered }
+    package var isRestoring: Bool { partition.standing.withLock { $0.tier.isRestoring && $0.reader != nil } }
+
+    /// The first offset that consumers can read, wherever it is stored.
+    package var logStart: Offset {
+        partition.standing.withLock { $0.tier.logStart(local: $0.reader?.startOffset ?? 0) }
+    }
+
+    /// The committed bytes that are not uploaded, as an estimate.
+    package var lagBytes: Int64 {
+        guard let reader = partition.reader else { return 0 }
+        return Int64(
+            reader.byteCount(from: max(log?.end ?? 0, reader.startOffset), bound: partition.highWatermark))
+    }
+
+    /// The local log has records that the metadata says are deleted.
+    package var needsTrim: Bool {
+        min(log?.start ?? 0, partition.highWatermark) > partition.reader?.startOffset ?? Offset(.max)
+    }
+
+    package func update(_ log: RemoteLogState?) { partition.standing.withLock { $0.tier.log = log } }
+
+    /// A compaction that has begun still finishes.
+    package func holdCompaction(_ holds: Bool) {
+        partition.standing.withLock { $0.tier.holdsCompaction = holds }
+    }
+
+    /// A follower applies its own local retention, so that a new replica which leads does not empty the others.
+    /// That needs the certainty that its records before the leader's start are the committed ones.
+    package func noteLeaderStart(_ start: Offset) {
+        partition.standing.withLock { standing in
+            guard standing.tier.hasRemoteRecords, start > standing.tier.log?.start ?? 0,
+                standing.highWatermark >= start,
+                standing.isInSync || standing.uncleanEpoch == nil && standing.unverifiedEpoch == nil
+            else { return }
+            standing.tier.leaderStart = start
+        }
+    }
+
+    // MARK: - Blocking
+
+    /// How far the local copy may be deleted now.
+    /// - Returns: also whether local retention waits for an upload.
+    package func evictionEnd(at time: Timestamp) throws(Partition.Failure) -> (end: Offset, isBlocked: Bool) {
+        let state = state
+        return try partition.withLog { log, highWatermark throws(LogError) in
+            let deleted = min(state.log?.start ?? 0, highWatermark)
+            guard state.isTiered else { return (deleted, false) }
+            let limit =
+                Canary.evictsBeforeUpload.isChosen
+                ? highWatermark : min(state.log?.evictableEnd ?? 0, highWatermark)
+            let end = try log.evictionEnd(now: time, upTo: limit)
+            return (max(deleted, end), try log.evictionEnd(now: time, upTo: highWatermark) > end)
+        }
+    }
+
+    package func evict(before offset: Offset, now: Timestamp) throws(Partition.Failure) -> [DeletedSegment] {
+        try partition.withLog { log, highWatermark throws(LogError) in
+            offset <= highWatermark && !isRestoring ? try log.evict(before: offset, now: now) : []
+        }
+    }
+
+    /// What the total retention would delete of the local segments alone.
+    package func localExpiry(at time: Timestamp) throws(Partition.Failure) -> (
+        byTime: LogExpiry?, bySize: Offset?
+    ) {
+        try partition.withLog { log, highWatermark throws(LogError) in
+            (
+                try log.expiry(now: time, highWatermark: highWatermark),
+                log.excessEnd(highWatermark: highWatermark)
+            )
+        }
+    }
+
+    // MARK: - Restoring an elected replica
+
+    /// Empties the log.
+    /// - Parameter compactedEnd: replicas that end before it may have missed tombstones.
+    package func beginRestore(
+        after producers: ProducerTracker, compactedEnd: Offset?, in epoch: LeaderEpoch, now: Timestamp
+    ) throws(Partition.Failure) {
+        try restoring(in: epoch) { log throws(LogError) in
+            try log.resume(after: producers, now: now)
+            guard let compactedEnd else { return }
+            try log.beginCopy(
+                of: RemovalHistory.Source(broker: .none, mark: .init(offset: compactedEnd)),
+                at: producers.offset, stores: true, now: now)
+        }
+    }
+
+    package func appendRestored(_ batches: [UInt8], spansStart: Bool, in epoch: LeaderEpoch, now: Timestamp)
+        throws(Partition.Failure)
+    {
+        try restoring(in: epoch) { log throws(LogError) in
+            if spansStart {
+                try log.restart(at: log.endOffset, with: batches, now: now)
+            } else {
+                _ = try log.appendAsFollower(batches, now: now)
+            }
+        }
+    }
+
+    /// The next `become` decides again whether the replica may lead.
+    package func endRestore(in epoch: LeaderEpoch) {
+        partition.standing.withLock { standing in
+            guard standing.tier.isRestoring, standing.leaderEpoch == epoch,
+                let end = standing.reader?.endOffset
+            else { return }
+            standing.tier.isRestoring = false
+            // Nothing waits at a replica without a leader.
+            _ = standing.follow(highWatermark: standing.tier.log?.requiredEnd ?? 0, logEnd: end)
+        }
+    }
+
+    private func restoring(in epoch: LeaderEpoch, _ body: (Log) throws(LogError) -> Void) throws(Partition
+        .Failure)
+    {
+        try partition.withLog { log, _ throws(LogError) in
+            guard isRestoring, partition.leaderEpoch == epoch else { throw .stale }
+            let end = log.endOffset
+            defer {
+                partition.standing.withLock { standing in
+                    standing.endMoved(from: end, of: log)
+                    _ = standing.startMoved(to: log.startOffset)
+                }
+            }
+            try body(log)
+        }
+    }
+}
+
+extension Partition {
+    package var tier: PartitionTier { PartitionTier(partition: self) }
+}

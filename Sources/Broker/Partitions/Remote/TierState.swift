@@ -1,0 +1,55 @@
+import CommitLog
+import Metadata
+import Vocabulary
+
+/// A replica's relation to its remote log. The partition's short lock guards it.
+struct TierState {
+    /// Keeps the replicas without a remote log small.
+    private final class Box: Sendable {
+        let value: RemoteLogState
+
+        init(_ value: RemoteLogState) { self.value = value }
+    }
+
+    private var box: Box?
+    /// On a follower that keeps records which its leader has only in the bucket.
+    var leaderStart: Offset = 0
+    var isConfigured: Bool = false
+    /// The replica was elected, and leads once it has what the bucket has.
+    var isRestoring: Bool = false
+    var holdsCompaction: Bool = false
+
+    var isUsed: Bool { box != nil }
+
+    var log: RemoteLogState? {
+        get { box?.value }
+        set {
+            box = newValue.map(Box.init)
+            if !hasRemoteRecords { leaderStart = 0 }
+        }
+    }
+
+    /// The bucket may have records that the replicas have not.
+    var hasRemoteRecords: Bool { box?.value.manifest?.isBackup == false }
+
+    /// The manifest decides, because a broker's default `cleanup.policy` can change under it.
+    var isTiered: Bool { box?.value.manifest.map { !$0.isBackup } ?? isConfigured }
+
+    func logStart(local: Offset) -> Offset {
+        guard let start = box?.value.start else { return local }
+        return hasRemoteRecords || isRestoring ? start : max(start, local)
+    }
+
+    /// Whether an elected replica lacks uploaded records, or has others in their place.
+    func isAhead(of reader: LogReader, electedIn state: PartitionState) -> Bool {
+        guard let log, !Canary.leadsBehindBucket.isChosen else { return false }
+        let history = reader.history
+        if history.endOffset < log.requiredEnd { return true }
+        // Compaction can hide an epoch, so a difference counts only if the log predates a doubtful election.
+        guard let manifest = log.manifest, let epoch = history.epoch(at: manifest.end + -1),
+            let latest = history.latestEpoch,
+            latest < max(state.uncleanEpoch ?? .unknown, state.unverifiedEpoch ?? .unknown)
+        else { return false }
+        return manifest.isBackup ? latest < manifest.lastEpoch : epoch != manifest.lastEpoch
+    }
+}

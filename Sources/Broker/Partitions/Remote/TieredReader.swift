@@ -1,0 +1,56 @@
+package import CommitLog
+import Metadata
+import Ports
+package import RemoteLog
+package import Vocabulary
+
+/// Reads a partition's committed records from the local log or the bucket.
+package struct TieredReader: Sendable {
+    private let partition: Partition
+    package let local: LogReader
+
+    package init(_ partition: Partition, _ local: LogReader) {
+        (self.partition, self.local) = (partition, local)
+    }
+
+    package var startOffset: Offset { partition.tier.state.logStart(local: local.startOffset) }
+
+    /// Nil if `offset` is local.
+    package func remote(at offset: Offset, _ objects: RemoteObjects) throws(RemoteError) -> RemoteReader? {
+        // In this order, since an upload is recorded before its local copy goes.
+        let localStart = local.startOffset
+        let tier = partition.tier.state
+        let start = tier.logStart(local: localStart)
+        guard offset >= start else {
+            throw .local(.offsetOutOfRange(requested: offset, start: start, end: local.endOffset))
+        }
+        guard offset < localStart || tier.isRestoring, let manifest = tier.log?.manifest else { return nil }
+        guard offset < manifest.stableEnd else {
+            if !partition.isLed { throw .local(.stale) }
+            throw .store(
+                ObjectError(
+                    .notFound,
+                    "offset \(offset) of \(partition.id) is neither in the local log nor in the manifest"))
+        }
+        return RemoteReader(
+            RemoteIndex(partition.key, manifest, objects),
+            bound: tier.isRestoring ? manifest.stableEnd : min(localStart, manifest.stableEnd))
+    }
+
+    /// Like `LogReader.consumerBatches`. Blocks on the disk, but not on the store.
+    package func batches(
+        from: Offset, maxBytes: Int, bound: Offset, tellsAborted: Bool, _ objects: RemoteObjects
+    ) throws(RemoteError) -> (bytes: [UInt8], aborted: [AbortedTransaction]) {
+        var from = from
+        if let remote = try remote(at: from, objects) {
+            let found = try remote.limited(to: bound).batches(
+                from: from, maxBytes: maxBytes, tellsAborted: tellsAborted)
+            if !found.bytes.isEmpty { return (found.bytes, found.aborted) }
+            from = remote.bound
+        }
+        return try RemoteError.wrapping { () throws(LogError) in
+            try local.consumerBatches(
+                from: from, maxBytes: maxBytes, bound: bound, tellsAborted: tellsAborted)
+        }
+    }
+}

@@ -1,0 +1,41 @@
+package import Metadata
+package import Vocabulary
+
+/// The keys of one history.
+package struct BucketLayout: Sendable {
+    package enum Kind: String, Sendable { case log, aborted, page, manifest }
+
+    private let root: String
+
+    package init(_ history: UUID128) { root = "\(history)/" }
+
+    package var topics: String { root + "topics/" }
+    package var points: String { root + "restore/" }
+    package var parts: String { root + "parts/" }
+    package var leases: String { root + "leases/" }
+
+    package func prefix(of key: TopicIDPartition) -> String { "\(topics)\(key.topic)/\(key.partition)/" }
+
+    package func key(of part: RestoreSchedule.Part) -> String {
+        "\(parts)\(sortableText(part.pointID))-\(part.digest)"
+    }
+
+    package static func key(_ name: ObjectName, _ kind: Kind, of partition: TopicIDPartition) -> String {
+        BucketLayout(name.history).prefix(of: partition)
+            + "\(sortableText(name.metadataOffset))-\(name.leaderEpoch)-\(String(name.nonce, radix: 16)).\(kind.rawValue)"
+    }
+
+    package static func fileName(of key: String) -> String { String(key.split(separator: "/").last ?? "") }
+
+    /// The metadata offset that a file name begins with. Nil for a key that is not Needletail's.
+    package static func offset(in key: String) -> Int64? {
+        fileName(of: key).split(separator: "-").first.flatMap { $0.utf8.count == 20 ? Int64($0) : nil }
+    }
+
+    /// Of a partition's object or a restore point.
+    package static func nonce(in key: String) -> UInt64? {
+        fileName(of: key).split(separator: ".").first?.split(separator: "-").last.flatMap {
+            UInt64($0, radix: 16)
+        }
+    }
+}

@@ -1,0 +1,184 @@
+package import CommitLog
+package import Metadata
+import Records
+package import Vocabulary
+
+/// The sizes of remote objects. Readers do not depend on them, and the simulator uses small ones.
+package struct RemoteSizes: Sendable {
+    package var blockBytes: Int = 1 << 20
+    package var segmentBytes: Int = 8 << 20
+    package var pageSegments: Int = 128
+
+    package init() {}
+}
+
+/// Turns batches into the objects of a partition's next manifest.
+package struct ManifestBuilder {
+    package typealias Object = (key: String, bytes: [UInt8])
+
+    private let partition: TopicIDPartition
+    private let start: Offset
+    private let sizes: RemoteSizes
+    private let now: Timestamp
+    private var name: ObjectName
+    private var manifest: RemoteManifest = RemoteManifest()
+    private var first: (end: Offset, bytes: Int64, time: Int64)?
+    private var producers: ProducerTracker
+    /// The state at the stable end, and at a later boundary that becomes stable when its transactions have ended.
+    private var stable: ProducerTracker
+    private var candidate: ProducerTracker?
+    private var objects: [Object] = []
+
+    // The segment in progress.
+    private var bytes: [UInt8] = []
+    private var blocks: [Extent.Block] = []
+    private var aborted: [(transaction: AbortedTransaction, marker: Offset)] = []
+
+    /// - Parameter previous: is continued, without its segments before `start`.
+    /// - Parameter name: the objects get the nonces that follow.
+    package init(
+        _ partition: TopicIDPartition, after previous: RemoteIndex?, start: Offset, name: ObjectName,
+        sizes: RemoteSizes, now: Timestamp
+    ) throws(RemoteError) {
+        (self.partition, self.start, self.name, self.sizes, self.now) = (partition, start, name, sizes, now)
+        (producers, stable) = (ProducerTracker(at: start), ProducerTracker(at: start))
+        guard let previous else { return }
+        let pointer = previous.pointer
+        previous.objects.readAhead.append(previous.item(pointer.name, .producers, pointer.producers))
+        manifest = try previous.root()
+        let states = try previous.producers()
+        (stable, candidate, producers) = (states[0], states.dropFirst().first, states[states.count - 1])
+        first = (pointer.firstEnd, pointer.firstBytes, pointer.firstTime)
+        guard start >= pointer.firstEnd else { return }
+        manifest.pages.removeAll { $0.end <= start }
+        manifest.segments.removeAll { $0.end <= start }
+        var oldest = manifest.segments
+        if let page = manifest.pages.first {
+            oldest = try previous.segments(of: page).filter { $0.end > start }
+            if oldest.count < page.segmentCount { manifest.pages[0] = makePage(oldest) }
+        }
+        first = oldest.first.map { ($0.end, $0.byteCount, $0.time) }
+    }
+
+    package var end: Offset { producers.offset }
+    package var lastEpoch: LeaderEpoch { manifest.epochs.last?.epoch ?? .unknown }
+    package var segmentBytes: Int { bytes.count }
+
+    package mutating func takeObjects() -> [Object] { exchange(&objects, with: []) }
+
+    /// Adds whole batches of a local log as one block. Verifies them, since the local copies will be deleted.
+    package mutating func append(block: [UInt8], below bound: Offset, epochs: LogHistory? = nil)
+        throws(LogError)
+    {
+        var (position, maxTimestamp) = (0, Int64(-1))
+        while position < block.count {
+            let span = block.span.bytes
+            // The checksum covers neither the base offset nor the leader epoch.
+            guard let header = try? BatchHeader(span, at: position),
+                header.sizeInBytes <= block.count - position,
+                batchChecksumHolds(span.extracting(position..<position + header.sizeInBytes), header: header),
+                header.baseOffset < bound.value, header.baseOffset >= end.value || end == start,
+                header.nextOffset > end.value, header.nextOffset <= bound.value,
+                header.partitionLeaderEpoch == epochs?.epoch(at: Offset(header.baseOffset))?.value
+                    ?? header.partitionLeaderEpoch
+            else {
+                throw .corrupted(
+                    path: "\(partition)", offset: end, position: Int64(position),
+                    detail: "batch checksum, offset or epoch mismatch")
+            }
+            if header.partitionLeaderEpoch > lastEpoch.value {
+                manifest.epochs.append((LeaderEpoch(header.partitionLeaderEpoch), Offset(header.baseOffset)))
+            }
+            if let transaction = producers.append(
+                span.extracting(position..<position + header.sizeInBytes), header, now: now)
+            {
+                aborted.append((transaction, Offset(header.baseOffset)))
+            }
+            if header.recordCount > 0 { maxTimestamp = max(maxTimestamp, header.maxTimestamp) }
+            position += header.sizeInBytes
+        }
+        blocks.append(
+            Extent.Block(range: ObjectRange(of: block, at: bytes.count), end: end, maxTimestamp: maxTimestamp)
+        )
+        if blocks.count == 2 { bytes.reserveCapacity(sizes.segmentBytes) }
+        bytes += block
+    }
+
+    /// Passes offsets that compaction has left without batches.
+    package mutating func skip(to offset: Offset) { producers.skip(to: offset) }
+
+    /// Records that the offsets up to `offset` cannot be read.
+    package mutating func markLost(upTo offset: Offset) {
+        producers = ProducerTracker(at: offset)
+        addSegment()
+    }
+
+    package mutating func endSegment() { if !blocks.isEmpty { addSegment() } }
+
+    private mutating func addSegment() {
+        var segment = Extent(nextName())
+        (segment.end, segment.lastStable, segment.byteCount) = (
+            end, producers.lastStableOffset, Int64(bytes.count)
+        )
+        segment.maxTimestamp = blocks.map(\.maxTimestamp).max() ?? -1
+        segment.time = segment.maxTimestamp >= 0 ? segment.maxTimestamp : now.milliseconds
+        segment.blocks = exchange(&blocks, with: [])
+        if !bytes.isEmpty { add(exchange(&bytes, with: []), segment.name, .log) }
+        if let offset = aborted.map(\.transaction.firstOffset).min() {
+            let index = RemoteItem.encode(aborted: exchange(&aborted, with: []))
+            (segment.firstAborted, segment.index) = (offset, ObjectRange(of: index))
+            add(index, segment.name, .aborted)
+        }
+        first = first ?? (segment.end, segment.byteCount, segment.time)
+        if manifest.segments.count >= sizes.pageSegments {
+            manifest.pages.append(makePage(exchange(&manifest.segments, with: [])))
+        }
+        manifest.segments.append(segment)
+        if let ready = candidate, ready.offset <= segment.lastStable { (stable, candidate) = (ready, nil) }
+        if segment.lastStable == end { stable = producers } else { candidate = candidate ?? producers }
+    }
+
+    private mutating func makePage(_ segments: [Extent]) -> Extent {
+        var page = Extent(nextName(), summing: segments)
+        let encoded = RemoteManifest(segments: segments).encode()
+        page.index = ObjectRange(of: encoded)
+        add(encoded, page.name, .page)
+        return page
+    }
+
+    /// Adds the manifest's own object.
+    package mutating func finish(isBackup: Bool, producerExpirationMs: Int64) -> RemoteLogState {
+        endSegment()
+        guard end > start else { return RemoteLogState(start: start) }
+        manifest.epochs.removeFirst(manifest.epochs.lastIndex { $0.start <= start } ?? 0)
+        producers.expire(afterMs: producerExpirationMs, now: now)
+        var pointer = RemoteLogState.Manifest(name: nextName(), isBackup: isBackup)
+        let (encoded, total) = (manifest.encode(), Extent(name, summing: manifest.pages + manifest.segments))
+        var states = FieldWriter()
+        states.put([stable, candidate].compactMap { $0 }.filter { $0.offset < end } + [producers]) {
+            $1.encode(to: &$0)
+        }
+        add(encoded + states.bytes, pointer.name, .manifest)
+        (pointer.segments, pointer.producers) = (
+            ObjectRange(of: encoded), ObjectRange(of: states.bytes, at: encoded.count)
+        )
+        (pointer.end, pointer.stableEnd, pointer.lastEpoch) = (end, stable.offset, lastEpoch)
+        (pointer.byteCount, pointer.segmentCount, pointer.newestTime) = (
+            total.byteCount, total.segmentCount, total.time
+        )
+        (pointer.firstEnd, pointer.firstBytes, pointer.firstTime) = first ?? (end, 0, 0)
+        pointer.openTransactions = Int64(producers.openTransactions.count)
+        var state = RemoteLogState(start: start, manifest: pointer)
+        state.startEpoch = manifest.epochs.first?.epoch ?? .unknown
+        return state
+    }
+
+    private mutating func nextName() -> ObjectName {
+        name.nonce &+= 1
+        return name
+    }
+
+    private mutating func add(_ bytes: [UInt8], _ name: ObjectName, _ kind: BucketLayout.Kind) {
+        objects.append((BucketLayout.key(name, kind, of: partition), bytes))
+    }
+}

@@ -1,0 +1,35 @@
+package import Metadata
+
+/// Visits every object that a manifest refers to, with one page in memory at a time.
+package struct ManifestWalk {
+    private var pages: ArraySlice<Extent>?
+
+    package init() {}
+
+    /// After `pending`, the next call continues where this one stopped.
+    /// - Parameter other: the pages that it shares with this manifest are left out, with their segments.
+    package mutating func run(
+        _ index: RemoteIndex, except other: RemoteIndex? = nil,
+        _ visit: (ObjectName, BucketLayout.Kind) -> Void
+    ) throws(RemoteError) {
+        func visitAll(_ segments: [Extent]) {
+            for segment in segments {
+                visit(segment.name, .log)
+                if segment.hasAborted { visit(segment.name, .aborted) }
+            }
+        }
+        if pages == nil {
+            let (root, shared) = try (index.root(), Set(other?.root().pages.map(\.name) ?? []))
+            pages = root.pages.filter { !shared.contains($0.name) }[...]
+            visit(index.pointer.name, .manifest)
+            visitAll(root.segments)
+        }
+        while let page = pages?.first {
+            index.objects.readAhead = pages!.prefix(8).map { index.item($0.name, .page, $0.index) }
+            visitAll(try index.segments(of: page))
+            visit(page.name, .page)
+            pages?.removeFirst()
+            index.objects.unpinAll()
+        }
+    }
+}

@@ -1,0 +1,140 @@
+import Metadata
+package import Ports
+import Synchronization
+package import Vocabulary
+
+/// What one broker has read from the bucket. A download continues when the request that began it ends, and stays
+/// for a while until it is read, so that a client's retry finds it.
+package final class RemoteCache: Sendable {
+    package typealias Loaded = Result<RemoteItem.Value, ObjectError>
+
+    package enum Admission {
+        case cached(Loaded)
+        case loading
+        /// The caller must download the item, and then call `complete`.
+        case admitted
+        case refused
+    }
+
+    private struct Entry {
+        var loaded: Loaded?
+        var waiters: [any Sendable] = []
+        /// Loading, or not read yet.
+        var isReserved: Bool = true
+        var expiry: Instant = .distantFuture
+        /// The lowest is evicted first.
+        var rank: Int64
+    }
+
+    private struct Position: Hashable {
+        let partition: TopicIDPartition
+        let offset: Offset
+    }
+
+    private struct State {
+        var entries: [RemoteItem: Entry] = [:]
+        var expiring: ArraySlice<(item: RemoteItem, at: Instant)> = []
+        var (bytes, reservedBytes, bytesMax): (Int, Int, Int) = (0, 0, 64 << 20)
+        var clock: Int64 = 0
+        var streaks: [Position: Int] = [:]
+    }
+
+    private static let reservationMs: Int64 = 2000
+    private static let failureMs: Int64 = 500
+    private static let streaksMax: Int = 8192
+
+    private let state: Mutex<State> = Mutex(State())
+
+    package init() {}
+
+    var byteCount: Int { state.withLock { $0.bytes } }
+
+    package func limit(to bytes: Int) { state.withLock { $0.bytesMax = bytes } }
+
+    func read(_ item: RemoteItem, now: Instant) -> Loaded? {
+        state.withLock { state in
+            guard let loaded = Self.entry(item, &state, now)?.loaded else { return nil }
+            Self.release(item, &state)
+            state.clock += 1
+            state.entries[item]?.rank = state.clock
+            return loaded
+        }
+    }
+
+    /// Its reader has moved on, so it goes before the blocks that are partly read.
+    func passed(_ item: RemoteItem) {
+        state.withLock {
+            if let rank = $0.entries[item]?.rank, rank > 0 { $0.entries[item]?.rank = rank + .min }
+        }
+    }
+
+    /// - Parameter waiter: returned by `complete`. Nil for read-ahead, which leaves room for other reads.
+    package func admit(_ item: RemoteItem, waiter: (any Sendable)?, mayDownload: Bool, now: Instant)
+        -> Admission
+    {
+        state.withLock { state in
+            if let entry = Self.entry(item, &state, now) {
+                if let loaded = entry.loaded { return .cached(loaded) }
+                if let waiter { state.entries[item]?.waiters.append(waiter) }
+                return .loading
+            }
+            while let first = state.expiring.first, first.at <= now {
+                Self.release(state.expiring.removeFirst().item, &state)
+            }
+            let eighths = waiter == nil ? 4 : item.hasRecords ? 6 : 7
+            guard mayDownload, state.reservedBytes <= state.bytesMax / 8 * eighths else { return .refused }
+            state.clock += 1
+            state.entries[item] = Entry(waiters: waiter.map { [$0] } ?? [], rank: state.clock)
+            (state.bytes, state.reservedBytes) = (state.bytes + item.cost, state.reservedBytes + item.cost)
+            if state.bytes > state.bytesMax { Self.evict(&state) }
+            return .admitted
+        }
+    }
+
+    /// - Returns: the waiters.
+    package func complete(_ item: RemoteItem, with loaded: Loaded, now: Instant) -> [any Sendable] {
+        state.withLock { state in
+            let waiters = state.entries[item]?.waiters ?? []
+            state.entries[item]?.loaded = loaded
+            state.entries[item]?.waiters = []
+            if case .failure = loaded {
+                state.entries[item]?.expiry = now.adding(milliseconds: Self.failureMs)
+                Self.release(item, &state)
+            } else {
+                state.expiring.append((item, now.adding(milliseconds: Self.reservationMs)))
+            }
+            return waiters
+        }
+    }
+
+    /// - Returns: how many blocks were read in sequence up to `end`.
+    func noteRead(of partition: TopicIDPartition, from start: Offset, to end: Offset, blocks: Int) -> Int {
+        state.withLock { state in
+            let streak = (state.streaks[Position(partition: partition, offset: start)] ?? 0) + blocks
+            if state.streaks.count >= Self.streaksMax { state.streaks.removeAll(keepingCapacity: true) }
+            state.streaks[Position(partition: partition, offset: end)] = streak
+            return streak
+        }
+    }
+
+    private static func entry(_ item: RemoteItem, _ state: inout State, _ now: Instant) -> Entry? {
+        guard let entry = state.entries[item] else { return nil }
+        if entry.expiry > now { return entry }
+        (state.entries[item], state.bytes) = (nil, state.bytes - item.cost)
+        return nil
+    }
+
+    private static func release(_ item: RemoteItem, _ state: inout State) {
+        guard let entry = state.entries[item], entry.isReserved, entry.loaded != nil else { return }
+        state.entries[item]?.isReserved = false
+        state.reservedBytes -= item.cost
+    }
+
+    private static func evict(_ state: inout State) {
+        let candidates = state.entries.compactMap { $1.isReserved ? nil : (item: $0, rank: $1.rank) }
+        for (item, _) in candidates.sorted(by: { $0.rank < $1.rank })
+        where state.bytes > state.bytesMax / 16 * 15 {
+            (state.entries[item], state.bytes) = (nil, state.bytes - item.cost)
+        }
+    }
+}

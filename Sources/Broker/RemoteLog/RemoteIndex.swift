@@ -1,0 +1,111 @@
+package import CommitLog
+package import Metadata
+import Ports
+package import Vocabulary
+
+/// Answers questions from one manifest, and loads only the pages that they need.
+package struct RemoteIndex {
+    let partition: TopicIDPartition
+    let pointer: RemoteLogState.Manifest
+    let objects: RemoteObjects
+
+    package init(_ partition: TopicIDPartition, _ pointer: RemoteLogState.Manifest, _ objects: RemoteObjects)
+    {
+        (self.partition, self.pointer, self.objects) = (partition, pointer, objects)
+    }
+
+    func item(_ name: ObjectName, _ content: RemoteItem.Content, _ range: ObjectRange) -> RemoteItem {
+        RemoteItem(partition: partition, name: name, content: content, range: range)
+    }
+
+    func root() throws(RemoteError) -> RemoteManifest {
+        try objects.get(item(pointer.name, .manifest, pointer.segments)).manifest
+    }
+
+    func segments(of page: Extent) throws(RemoteError) -> [Extent] {
+        try objects.get(item(page.name, .page, page.index)).manifest.segments
+    }
+
+    /// Visits the segments that end after `offset`, while `body` returns true.
+    /// - Parameter isWanted: sees each page before its segments, and can skip it.
+    func forEachSegment(
+        after offset: Offset, where isWanted: (Extent) -> Bool = { _ in true },
+        _ body: (Extent) throws(RemoteError) -> Bool
+    ) throws(RemoteError) {
+        func rest(_ extents: [Extent]) -> ArraySlice<Extent> {
+            extents[extents.partitionPoint { $0.end > offset }...]
+        }
+        let root = try root()
+        for page in rest(root.pages) where isWanted(page) {
+            for segment in rest(try segments(of: page)) where isWanted(segment) {
+                guard try body(segment) else { return }
+            }
+        }
+        for segment in rest(root.segments) where isWanted(segment) { guard try body(segment) else { return } }
+    }
+
+    /// The aborted transactions that overlap the range, by their first offset.
+    func aborted(in range: Range<Offset>) throws(RemoteError) -> [AbortedTransaction] {
+        if Canary.forgetsRemoteAborts.isChosen { return [] }
+        var found: [AbortedTransaction] = []
+        try forEachSegment(
+            after: range.lowerBound,
+            where: { $0.firstAborted < range.upperBound || $0.lastStable >= range.upperBound }
+        ) { segment throws(RemoteError) in
+            if segment.firstAborted < range.upperBound {
+                let entries = try objects.get(item(segment.name, .aborted, segment.index)).aborted
+                let later = entries[entries.partitionPoint { $0.marker >= range.lowerBound }...]
+                found += later.lazy.map(\.transaction).filter { $0.firstOffset < range.upperBound }
+            }
+            return segment.lastStable < range.upperBound
+        }
+        return found.sorted { $0.firstOffset < $1.firstOffset }
+    }
+
+    /// The first is the state at `stableEnd`, and the last the state at `end`.
+    package func producers() throws(RemoteError) -> [ProducerTracker] {
+        let item = item(pointer.name, .producers, pointer.producers)
+        var input = FieldReader(slice: try objects.get(item).bytes[...])
+        guard let states = try? input.array(ProducerTracker.init(from:)), !states.isEmpty else {
+            throw .store(ObjectError(.corrupt, "the producer state in \(item.key) cannot be decoded"))
+        }
+        return states
+    }
+
+    /// Where a leader epoch ended (KIP-279). Nil if no later one is uploaded.
+    package func endOffset(of epoch: LeaderEpoch) throws(RemoteError) -> (epoch: LeaderEpoch, offset: Offset)?
+    {
+        let epochs = try root().epochs
+        guard let next = epochs.firstIndex(where: { $0.epoch > epoch }) else { return nil }
+        return (next == 0 ? epoch : epochs[next - 1].epoch, epochs[next].start)
+    }
+
+    /// The end of the leading segments that are older than `time`, or 0.
+    package func end(olderThan time: Int64) throws(RemoteError) -> Offset {
+        if pointer.newestTime < time { return pointer.end }
+        return pointer.firstTime < time ? try end { $0.time < time } : 0
+    }
+
+    /// The end of the leading segments that have at most `bytes` together, or 0.
+    package func end(within bytes: Int64) throws(RemoteError) -> Offset {
+        if bytes >= pointer.byteCount { return pointer.end }
+        guard bytes >= pointer.firstBytes else { return 0 }
+        var left = bytes
+        return try end { extent in
+            guard extent.byteCount <= left else { return false }
+            left -= extent.byteCount
+            return true
+        }
+    }
+
+    private func end(while takes: (Extent) -> Bool) throws(RemoteError) -> Offset {
+        var end: Offset = 0
+        func isKept(_ extent: Extent) -> Bool {
+            guard takes(extent) else { return true }
+            end = extent.end
+            return false
+        }
+        try forEachSegment(after: 0, where: isKept) { _ in false }
+        return end
+    }
+}

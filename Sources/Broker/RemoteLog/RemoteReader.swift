@@ -1,0 +1,207 @@
+package import CommitLog
+import Metadata
+import Ports
+import Records
+package import Vocabulary
+
+/// Reads the records of one manifest that lie before `bound`.
+package struct RemoteReader {
+    package struct Batches {
+        package var bytes: [UInt8] = []
+        package var aborted: [AbortedTransaction] = []
+        package var end: Offset
+    }
+
+    private static let readAheadBlocksMax: Int = 32
+
+    private let index: RemoteIndex
+    package let bound: Offset
+
+    package init(_ index: RemoteIndex, bound: Offset) { (self.index, self.bound) = (index, bound) }
+
+    package func limited(to end: Offset) -> RemoteReader { RemoteReader(index, bound: min(bound, end)) }
+
+    private var objects: RemoteObjects { index.objects }
+
+    // MARK: - By offset
+
+    /// Whole batches from the one that holds `from`. Waits only for the first block.
+    package func batches(from: Offset, maxBytes: Int, minOneBatch: Bool = true, tellsAborted: Bool = false)
+        throws(RemoteError) -> Batches
+    {
+        var (result, passed) = (Batches(end: from), [RemoteItem]())
+        func add(_ item: RemoteItem, _ block: Extent.Block, _ segment: Extent) throws(RemoteError) -> Bool {
+            if tellsAborted, segment.hasAborted {
+                objects.readAhead.append(index.item(segment.name, .aborted, segment.index))
+            }
+            // A part of a later block would be copied, and its rest again by the next read.
+            guard result.bytes.isEmpty || result.bytes.count + Int(block.range.byteCount) <= maxBytes else {
+                return false
+            }
+            let bytes = try objects.get(item).bytes
+            let (range, end) = select(
+                in: bytes, from: result.end, maxBytes: maxBytes, minOneBatch: minOneBatch)
+            if result.bytes.isEmpty, range.count == bytes.count {
+                result.bytes = bytes
+            } else {
+                result.bytes += bytes[range]
+            }
+            result.end = end
+            if range.upperBound == bytes.count { passed.append(item) }
+            return range.upperBound == bytes.count
+        }
+        try forEachBlock(from: from) { item, block, segment throws(RemoteError) in
+            try add(item, block, segment) && result.bytes.isEmpty
+        }
+        if result.bytes.isEmpty { return result }
+        if !passed.isEmpty {
+            objects.optionally { () throws(RemoteError) in try forEachBlock(from: result.end, add) }
+        }
+        if tellsAborted { result.aborted = try index.aborted(in: from..<result.end) }
+        for item in passed { objects.cache.passed(item) }
+        let streak = objects.cache.noteRead(
+            of: index.partition, from: from, to: result.end, blocks: passed.count)
+        if !passed.isEmpty {
+            readAhead(
+                from: result.end, blocks: min(Self.readAheadBlocksMax, 1 << min(streak, 8)),
+                tellsAborted: tellsAborted)
+        }
+        return result
+    }
+
+    private func select(in block: [UInt8], from: Offset, maxBytes: Int, minOneBatch: Bool) -> (
+        Range<Int>, end: Offset
+    ) {
+        var (first, position, end) = (0, 0, from)
+        while let header = try? BatchHeader(block.span.bytes, at: position), header.baseOffset < bound.value,
+            header.sizeInBytes <= block.count - position
+        {
+            if header.lastOffset < from.value {
+                first = position + header.sizeInBytes
+            } else if position - first + header.sizeInBytes <= maxBytes || position == first && minOneBatch {
+                end = Offset(header.nextOffset)
+            } else {
+                break
+            }
+            position += header.sizeInBytes
+        }
+        return (first..<position, end)
+    }
+
+    private func readAhead(from: Offset, blocks: Int, tellsAborted: Bool) {
+        var left = blocks
+        objects.optionally { () throws(RemoteError) in
+            try forEachBlock(from: from) { item, block, segment in
+                objects.readAhead.append(item)
+                if tellsAborted, segment.hasAborted, block.range.position == 0 {
+                    objects.readAhead.append(index.item(segment.name, .aborted, segment.index))
+                }
+                left -= 1
+                return left > 0
+            }
+        }
+    }
+
+    /// - Parameter time: skips the blocks whose records are all older.
+    private func forEachBlock(
+        from: Offset, since time: Int64 = .min,
+        _ body: (RemoteItem, Extent.Block, Extent) throws(RemoteError) -> Bool
+    ) throws(RemoteError) {
+        var reached = from
+        func isWanted(_ maxTimestamp: Int64, end: Offset) -> Bool {
+            if maxTimestamp < time { reached = end }
+            return maxTimestamp >= time && reached < bound
+        }
+        guard from < bound else { return }
+        try index.forEachSegment(after: from, where: { isWanted($0.maxTimestamp, end: $0.end) }) {
+            segment throws(RemoteError) in
+            if segment.blocks.isEmpty {
+                throw .store(
+                    ObjectError(
+                        .notFound,
+                        "the records from offset \(reached) to \(segment.end + -1) are not in the manifest"))
+            }
+            for block in segment.blocks where block.end > from && isWanted(block.maxTimestamp, end: block.end)
+            {
+                guard try body(index.item(segment.name, .batches, block.range), block, segment) else {
+                    return false
+                }
+                reached = block.end
+            }
+            return reached < bound
+        }
+    }
+
+    // MARK: - By time
+
+    /// The first record from `from` on with at least that timestamp. Decompresses batches.
+    package func record(atOrAfter time: Int64, from: Offset, skipsMarkers: Bool = false) throws(RemoteError)
+        -> TimestampedOffset?
+    {
+        guard time <= index.pointer.newestTime else { return nil }
+        var found: TimestampedOffset?
+        try forEachBlock(from: from, since: time) { item, _, _ throws(RemoteError) in
+            try forEachBatch(in: item, from: from) { batch, header throws(RecordError) in
+                guard found == nil, header.maxTimestamp >= time, !(skipsMarkers && header.isControl) else {
+                    return
+                }
+                found = try TimeLookUp.record(atOrAfter: time, in: batch, header, from: from, bound: bound)
+            }
+            return found == nil
+        }
+        return found
+    }
+
+    /// The largest timestamp from `from` on, or -1. Only the blocks at the two ends are read.
+    /// - Parameter least: smaller timestamps may be ignored.
+    package func maxTimestamp(from: Offset, atLeast least: Int64) throws(RemoteError) -> Int64 {
+        guard least <= index.pointer.newestTime else { return -1 }
+        var (largest, reached) = (Int64(-1), from)
+        func needsDetail(_ maxTimestamp: Int64, end: Offset) -> Bool {
+            guard reached < bound else { return false }
+            if maxTimestamp > largest, reached == from || end > bound { return true }
+            (largest, reached) = (max(largest, maxTimestamp), end)
+            return false
+        }
+        try index.forEachSegment(after: from, where: { needsDetail($0.maxTimestamp, end: $0.end) }) {
+            segment throws(RemoteError) in
+            for block in segment.blocks
+            where block.end > from && needsDetail(block.maxTimestamp, end: block.end) {
+                try forEachBatch(in: index.item(segment.name, .batches, block.range), from: from) {
+                    batch, header in
+                    largest = max(
+                        largest,
+                        header.baseOffset < from.value
+                            ? TimeLookUp.maxTimestamp(from: from, in: batch, header) : header.maxTimestamp)
+                }
+                reached = block.end
+            }
+            return reached < bound
+        }
+        return largest
+    }
+
+    private func forEachBatch(
+        in item: RemoteItem, from: Offset,
+        _ body: (UnsafeRawBufferPointer, BatchHeader) throws(RecordError) -> Void
+    ) throws(RemoteError) {
+        let block = try objects.get(item).bytes
+        let (range, _) = select(in: block, from: from, maxBytes: .max, minOneBatch: true)
+        do {
+            try block.withUnsafeBytes { bytes in
+                var position = range.lowerBound
+                while position < range.upperBound {
+                    let header = try BatchHeader(bytes.bytes, at: position)
+                    if header.recordCount > 0 {
+                        try body(
+                            UnsafeRawBufferPointer(rebasing: bytes[position..<position + header.sizeInBytes]),
+                            header)
+                    }
+                    position += header.sizeInBytes
+                }
+            }
+        } catch {
+            throw .store(ObjectError(.corrupt, "\(item.key): \(error)"))
+        }
+    }
+}

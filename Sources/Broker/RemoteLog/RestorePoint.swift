@@ -1,0 +1,74 @@
+import CommitLog
+import HashTreeCollections
+package import Metadata
+package import Ports
+package import Vocabulary
+
+/// Everything that a new cluster needs, apart from the partitions' objects.
+package struct RestorePoint: Sendable {
+    /// The configs whose defaults, if the new cluster's differ, would delete restored records.
+    package static let pinnedDefaults: [String] = [
+        "cleanup.policy", "retention.bytes", "retention.ms", "delete.retention.ms", "min.compaction.lag.ms",
+    ]
+
+    package let clusterID: String
+    package var time: Timestamp = 0
+    /// The values of `pinnedDefaults`.
+    package let defaults: [String]
+    /// A metadata snapshot without brokers, tokens and passwords. Its remote logs are as the new cluster begins.
+    package var records: [MetadataRecord] = []
+    package var zxid: Int64 = 0
+    /// Encoded `ExportPage`s.
+    package var znodes: [[UInt8]] = []
+
+    /// Without logs and znodes.
+    package init(_ configs: EffectiveConfigs) {
+        clusterID = configs.image.clusterID ?? ""
+        defaults = Self.pinnedDefaults.map { configs.topic("", $0).value ?? "" }
+        records = configs.image.snapshotRecords.compactMap { record in
+            switch record {
+            case .topicCreated, .producerIDsAllocated, .aclCreated, .clientQuotaSet, .scramCredentialSet,
+                .remote(.source):
+                return record
+            case .configSet(let resource, let name, _):
+                let isPortable =
+                    resource.kind != .broker
+                    || resource == .brokerDefault && ConfigCatalogue.broker[name]?.isSensitive == false
+                return isPortable && !name.hasSuffix(".throttled.replicas") ? record : nil
+            case .partitionCreated(let key, let old):
+                let replicas = old.replicas.filter { !old.removing.contains($0) }
+                var state = PartitionState(
+                    replicas: replicas, directories: replicas.map { _ in .zero }, isr: [], leader: .none)
+                state.leaderEpoch = old.leaderEpoch
+                return .partitionCreated(key, state)
+            default: return nil
+            }
+        }
+    }
+
+    package var image: ClusterImage { ClusterImage(snapshot: records, at: 0) }
+
+    package func encode() -> [UInt8] {
+        ChecksummedFile.encode { out in
+            out.put(clusterID)
+            out.put(zigzag: time.milliseconds)
+            out.put(defaults) { $0.put($1) }
+            records.encode(to: &out)
+            out.put(zigzag: zxid)
+            out.put(znodes) { $0.put(data: $1) }
+        }
+    }
+
+    private init(from input: inout FieldReader) throws(FieldError) {
+        (clusterID, time, defaults) = try (
+            input.string(), Timestamp(milliseconds: input.zigzag64()), input.strings()
+        )
+        (records, zxid) = try ([MetadataRecord](from: &input), input.zigzag64())
+        znodes = try input.array { input throws(FieldError) in try input.data() ?? [] }
+    }
+
+    package static func decode(_ bytes: [UInt8], key: String) -> Result<RestorePoint, ObjectError> {
+        ChecksummedFile.decode(bytes) { try RestorePoint(from: &$0) }.map { .success($0) }
+            ?? .failure(ObjectError(.corrupt, "\(key) is corrupt, or was written by a later release"))
+    }
+}

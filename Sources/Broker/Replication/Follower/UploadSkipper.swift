@@ -1,0 +1,74 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import RemoteLog
+import Requests
+import Vocabulary
+
+/// Lets a new or repaired follower begin after the uploaded records, with their producer state (KIP-1023).
+final class UploadSkipper {
+    /// After that, the follower copies the leader's local log instead.
+    private static let waitMaxMs: Int64 = 3000
+    private static let pollMs: Int64 = 50
+
+    private let loop: LoopEnvironment
+    /// The log end offset of each partition at its last attempt, if that has failed.
+    private var attempts: [TopicIDPartition: Offset?] = [:]
+    private var failureLine: RepeatedLine = RepeatedLine()
+
+    init(loop: LoopEnvironment) { self.loop = loop }
+
+    func forget(_ key: TopicIDPartition) { if !attempts.isEmpty { attempts[key] = nil } }
+
+    /// An in-sync replica keeps its log unless the leader has none of it.
+    func shouldSkip(_ partition: Partition, leaderStart: Offset, isInSync: @autoclosure () -> Bool) -> Bool {
+        guard let reader = partition.reader, case let end = reader.endOffset,
+            end <= max(leaderStart, reader.startOffset), partition.tier.isTiered
+        else { return false }
+        let log = partition.tier.log ?? RemoteLogState()
+        if end < leaderStart {
+            return max(leaderStart, log.evictableEnd) > log.start && attempts[partition.key] != .some(end)
+        }
+        return log.evictableEnd > log.start && log.evictableEnd >= end && attempts[partition.key] == nil
+            && !isInSync()
+    }
+
+    /// - Parameter completion: receives nil if the bucket does not help.
+    func load(for partition: Partition, leaderStart: Offset, completion: @escaping (ProducerTracker?) -> Void)
+    {
+        var completion = Optional(completion)
+        let finish = { [unowned self] (result: Result<ProducerTracker, RemoteError>) in
+            guard let completion = completion.take() else { return }
+            let producers = try? result.get()
+            attempts[partition.key] = .some(producers == nil ? partition.logEnd : nil)
+            if case .failure(let error) = result, let count = failureLine.occurred(at: loop.now) {
+                loop.turn.log(
+                    .warning,
+                    "Cannot load producer state from the object store; the follower copies its leader's local log without it.",
+                    partition.id.logFields + [("reason", "\(error)"), ("partitions", "\(count)")])
+            }
+            completion(producers)
+        }
+        let deadline = loop.now.adding(milliseconds: Self.waitMaxMs)
+        loop.timers.schedule(at: deadline) { finish(.failure(.pending)) }
+        read(partition, from: leaderStart, until: deadline, finish)
+    }
+
+    private func read(
+        _ partition: Partition, from leaderStart: Offset, until deadline: Instant,
+        _ finish: @escaping (Result<ProducerTracker, RemoteError>) -> Void
+    ) {
+        if let manifest = partition.tier.log?.manifest, manifest.stableEnd >= leaderStart {
+            return loop.remote.run(
+                { objects throws(RemoteError) in
+                    try RemoteIndex(partition.key, manifest, objects).producers()[0]
+                }, completion: finish)
+        }
+        // This broker's metadata lags behind the leader's.
+        guard loop.now < deadline else { return }
+        loop.timers.schedule(at: loop.now.adding(milliseconds: Self.pollMs)) { [unowned self] in
+            read(partition, from: leaderStart, until: deadline, finish)
+        }
+    }
+}

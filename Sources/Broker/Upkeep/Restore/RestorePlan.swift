@@ -1,0 +1,143 @@
+import Coordination
+import HashTreeCollections
+import Metadata
+import RemoteLog
+package import Vocabulary
+import ZnodeArchive
+
+/// What a restore point brings to this cluster, and in which order.
+package struct RestorePlan {
+    package struct Topic {
+        package let name: String
+        package let partitions: Int32
+        package let replicationFactor: Int
+        package let remoteBytes: Int64
+        package let hasRecords: Bool
+    }
+
+    private static let recordsPerStep: Int = 2000
+    /// Beyond the ids that the original gave out after the point, and beyond the blocks that this cluster's brokers hold.
+    private static let producerIDMargin: Int64 = 1 << 33
+
+    package let clusterID: String
+    package let history: UUID128
+    package let time: Timestamp
+    package private(set) var topics: [Topic] = []
+    package private(set) var counts: (users: Int, acls: Int, quotas: Int, znodes: Int) = (0, 0, 0, 0)
+    package internal(set) var warnings: [String] = []
+    /// The first reserves the cluster. The last has the ACLs, which could otherwise keep an operator from resuming.
+    private(set) var steps: [[MetadataRecord]] = [[]]
+    private(set) var znodeSteps: [ImportStep] = []
+
+    @_optimize(none)
+    init(
+        _ point: RestorePoint, _ image: ClusterImage, from source: RemoteSource,
+        into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64)
+    ) throws {
+        (clusterID, history, time) = (point.clusterID, source.history, point.time)
+        let inherited = image.remote.sources.map {
+            RemoteSource(history: $0.history, url: $0.url ?? source.url, point: $0.point)
+        }
+        add((inherited + [source]).map { .remote(.source($0)) })
+        add([
+            .producerIDsAllocated(
+                to: .none, epoch: -1,
+                next: max(image.nextProducerID, target.image.nextProducerID) + Self.producerIDMargin)
+        ])
+        var (users, acls) = (Set<ExactText>(), [MetadataRecord]())
+        var defaults = target.image
+        for record in point.records {
+            switch record {
+            case .configSet(let resource, _, _) where resource.kind != .topic:
+                defaults.replay(record, at: defaults.lastOffset + 1)
+            case .scramCredentialSet(let entry): users.insert(entry.user.exact)
+            case .clientQuotaSet: counts.quotas += 1
+            case .aclCreated:
+                acls.append(record)
+                continue
+            default: continue
+            }
+            add([record])
+        }
+        let configs = EffectiveConfigs(
+            image: defaults, broker: target.broker, staticProperties: target.staticProperties)
+        let pinned = zip(RestorePoint.pinnedDefaults, point.defaults).filter {
+            configs.topic("", $0).value != $1
+        }
+        warnings += pinned.map {
+            "The original's default \($0)=\($1) differs from this cluster's, and is set on the topics that used it."
+        }
+        // Coordinators drop the positions in topics that do not exist yet.
+        let all = image.topicsByName.filter { $0.name != TopicName.transactionState }
+        for topic in all.filter({ !$0.isInternal }) + all.filter(\.isInternal).reversed() {
+            add(topic, of: image, pinned: pinned, brokerCount: target.image.brokers.count)
+        }
+        steps.append([])
+        for acl in acls { add([acl]) }
+        (counts.users, counts.acls) = (users.count, acls.count)
+        try addZnodes(of: point, to: znodes.0, zxid: znodes.zxid)
+    }
+
+    private mutating func add(_ records: [MetadataRecord]) {
+        if steps[steps.count - 1].count >= Self.recordsPerStep { steps.append([]) }
+        steps[steps.count - 1] += records
+    }
+
+    @_optimize(none)
+    private mutating func add(
+        _ topic: TopicState, of image: ClusterImage, pinned: [(String, String)], brokerCount: Int
+    ) {
+        var configs = image.config(.topic(topic.name))
+        for (name, value) in pinned where configs[name] == nil { configs[name] = value }
+        var records: [MetadataRecord] = [.topicCreated(topic.id, name: topic.name, at: topic.created)]
+        records += configs.sorted { $0.key < $1.key }.map {
+            .configSet(.topic(topic.name), name: $0.key, value: $0.value)
+        }
+        var (bytes, skipped, factor) = (Int64(0), Int64(0), 0)
+        for (index, state) in image.partitions(of: topic).enumerated() {
+            let key = TopicIDPartition(topic: topic.id, partition: Int32(index))
+            if let log = image.remote[key] {
+                records.append(.remote(.log(key, log)))
+                bytes += log.manifest?.byteCount ?? 0
+                skipped += log.manifest.map { log.restoredEnd - $0.end - $0.openTransactions } ?? 0
+            }
+            records.append(.partitionCreated(key, state))
+            factor = max(factor, state.replicas.count)
+            // Groups are located by the partition count, so an internal topic appears at once.
+            if !topic.isInternal { add(exchange(&records, with: [])) }
+        }
+        add(records)
+        if skipped > 0 {
+            warnings.append(
+                "The last \(skipped) offsets of \(topic.name) were not uploaded, because of remote.log.copy.disable."
+            )
+        }
+        let lowered = "Replication factors are lowered to \(brokerCount), the number of registered brokers."
+        if factor > brokerCount, !warnings.contains(lowered) { warnings.append(lowered) }
+        topics.append(
+            Topic(
+                name: topic.name, partitions: topic.partitionCount,
+                replicationFactor: min(factor, brokerCount), remoteBytes: bytes,
+                hasRecords: TieringConfig.isEnabled(for: topic.name, in: image)))
+    }
+
+    @_optimize(none)
+    private mutating func addZnodes(of point: RestorePoint, to coordination: Coordination, zxid: Int64) throws
+    {
+        var (target, export, isComplete) = (TargetTree(), TreeExport(coordination, zxid: zxid), false)
+        while !isComplete {
+            let page = export.next(for: Caller.cluster(through: .none).identities)
+            target.add(page)
+            isComplete = page.isLast
+        }
+        let plan = try ImportPlan(.exported(point.znodes, at: point.zxid), into: target)
+        counts.znodes = plan.additions.count
+        if let first = plan.collisions.first {
+            warnings.append(
+                "This cluster keeps its own version of \(plan.skippedCount) znodes, such as \(first.path).")
+        }
+        if plan.changesNothing { return }
+        try plan.forEachStep { znodeSteps.append($0) }
+        znodeSteps.append(plan.publication)
+    }
+}

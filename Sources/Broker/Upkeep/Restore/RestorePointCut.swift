@@ -1,0 +1,216 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// This broker's share of a restore point: see `RestoreSchedule.Phase`.
+final class RestorePointCut {
+    private final class Attempt {
+        let id: Int64
+        var phase: RestoreSchedule.Phase?
+        var logs: [MetadataRecord] = []
+        /// The partitions that still upload, and one until the commits are released.
+        var pendingCount: Int = 1
+        var holdsCommits: Bool = false
+        var hasFailed: Bool = false
+
+        init(id: Int64) { self.id = id }
+    }
+
+    /// For the phases before the upload, which take a few round trips unless a broker is stuck.
+    private static let cutMaxMs: Int64 = 5000
+    private static let retryMs: Int64 = 200
+
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let controller: ControllerClient
+    private let uploader: LogUploader
+    private var current: Attempt?
+
+    init(loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, uploader: LogUploader)
+    {
+        (self.loop, self.topics, self.controller, self.uploader) = (loop, topics, controller, uploader)
+    }
+
+    func advance() {
+        guard current != nil || loop.image.remote.schedule.phase != nil else { return }
+        let schedule = loop.image.remote.schedule
+        if let old = current, old.id != schedule.attempt?.id || schedule.phase == nil {
+            current = nil
+            release(old)
+        }
+        guard let id = schedule.attempt?.id, let phase = schedule.phase, phase != .writing,
+            schedule.pending.contains(loop.nodeID)
+        else { return }
+        let attempt = current ?? Attempt(id: id)
+        current = attempt
+        if attempt.phase != phase, !attempt.hasFailed { enter(phase, of: attempt) }
+    }
+
+    @_optimize(none)
+    private func enter(_ phase: RestoreSchedule.Phase, of attempt: Attempt) {
+        guard loop.configs.remote.isEnabled else { return fail(attempt, ObjectError.noStore.description) }
+        guard phase.rawValue == attempt.phase.map({ $0.rawValue + 1 }) ?? 0,
+            dataLoops.allSatisfy(loop.broker.earlyCopies.hasBegun)
+        else { return fail(attempt, "it was starting") }
+        attempt.phase = phase
+        switch phase {
+        case .holdingCommits: holdCommits(attempt)
+        case .groups: cut(loop.image.topic(named: TopicName.consumerOffsets).map { [$0] } ?? [], attempt)
+        case .queues: cut(loop.image.topic(named: TopicName.shareGroupState).map { [$0] } ?? [], attempt)
+        case .data: cut(loop.image.topicsByName.filter { !$0.isInternal }, attempt)
+        case .uploading, .writing:
+            attempt.holdsCommits = false
+            askDataLoops(DataMessage.releaseCommits) { [unowned self] results in
+                guard !results.contains(false) else {
+                    return fail(attempt, "commits could not be held back long enough")
+                }
+                if current === attempt { uploader.uploadCuts() }
+                finishOne(of: attempt)
+            }
+        }
+    }
+
+    private var dataLoops: [LoopID] { (0..<loop.broker.config.dataLoops).map(LoopID.init) }
+
+    private func askDataLoops<Value>(
+        _ message: (LoopCallback<Value>) -> DataMessage, completion: @escaping ([Value]) -> Void
+    ) {
+        var results: [Value] = []
+        let count = dataLoops.count
+        for id in dataLoops {
+            let callback = LoopCallback<Value>(on: .control) {
+                results.append($0)
+                if results.count == count { completion(results) }
+            }
+            loop.post(.data(message(callback), to: id))
+        }
+    }
+
+    /// By the metadata. The replica is nil unless it has taken up that leadership.
+    private func ledPartitions(of topic: TopicState) -> [(index: Int, replica: Partition?)] {
+        let hosted = topics[topic.id]?.partitions ?? []
+        return loop.image.partitions.states(of: topic.id).enumerated().filter { $1.leader == loop.nodeID }.map
+        { index, state in
+            (
+                index,
+                index < hosted.count && hosted[index]?.epochLed == state.leaderEpoch ? hosted[index] : nil
+            )
+        }
+    }
+
+    private func holdCommits(_ attempt: Attempt) {
+        let shards = loop.image.topic(named: TopicName.transactionState).map(ledPartitions) ?? []
+        guard shards.allSatisfy({ $0.replica != nil }) else {
+            return fail(attempt, "a transaction coordinator is loading")
+        }
+        attempt.holdsCommits = true
+        askDataLoops(DataMessage.holdCommits) { [unowned self] counts in
+            counts.reduce(0, +) == shards.count
+                ? complete(attempt)
+                : fail(attempt, "a transaction coordinator is loading, or cannot write its commit markers")
+        }
+        loop.after(ms: Self.cutMaxMs) { [unowned self] in
+            if attempt.phase != .uploading {
+                fail(attempt, "it timed out waiting for brokers \(loop.image.remote.schedule.pending)")
+            }
+        }
+    }
+
+    private func cut(_ listed: [TopicState], _ attempt: Attempt) {
+        for topic in listed {
+            let config = loop.configs.config(of: topic.name, in: loop.image).log.tiering
+            for (index, replica) in ledPartitions(of: topic) {
+                let bounds = try? replica?.bounds(currentEpoch: .unknown)
+                if config != nil,
+                    bounds?.isBehindItsPast != false || topics[topic.id]?.config.log.tiering != config
+                {
+                    return fail(attempt, "the leader of \(topic.name)-\(index) is not ready")
+                }
+                if let replica { cut(replica, attempt) }
+            }
+        }
+        complete(attempt)
+    }
+
+    private func cut(_ partition: Partition, _ attempt: Attempt) {
+        var end: Offset?
+        func add(_ log: RemoteLogState, end: Offset) {
+            if end > 0 { attempt.logs.append(.remote(.log(partition.key, log.restored(at: end)))) }
+        }
+        end = uploader.cut(partition) { [unowned self] result in
+            switch result {
+            case .failure(let error): fail(attempt, error.message)
+            case .success(let log):
+                guard let end, log.manifest?.end ?? end == end else {
+                    return fail(attempt, "the upload of \(partition.id) has passed its offset")
+                }
+                add(log, end: end)
+                finishOne(of: attempt)
+            }
+        }
+        // The new cluster continues at this offset without the records, so that no group is ahead of the log.
+        if end == nil {
+            add(partition.tier.log ?? RemoteLogState(), end: partition.logEnd)
+        } else {
+            attempt.pendingCount += 1
+        }
+    }
+
+    @_optimize(none)
+    private func finishOne(of attempt: Attempt) {
+        attempt.pendingCount -= 1
+        guard attempt.pendingCount == 0, current === attempt, let history = loop.image.history else { return }
+        if attempt.logs.isEmpty { return complete(attempt) }
+        let steps = BucketSteps(io: loop.remote) { [unowned self] in fail(attempt, "\($0)") }
+        steps.run { [logs = attempt.logs] _ in
+            var out = FieldWriter()
+            out.put(logs.map { $0.encode() }.sorted { $0.lexicographicallyPrecedes($1) }) { $0.put(data: $1) }
+            return (
+                out.bytes, RestoreSchedule.Part(pointID: attempt.id, digest: UUID128(digestOf: out.bytes))
+            )
+        } then: { [unowned self] bytes, part in
+            let schedule = loop.image.remote.schedule
+            if schedule.problem == nil,
+                let same = schedule.newest?.parts.first(where: { $0.digest == part.digest })
+            {
+                return complete(attempt, with: same)
+            }
+            steps.send(.put(BucketLayout(history.id).key(of: part), bytes)) { [unowned self] _ in
+                complete(attempt, with: part)
+            }
+        }
+    }
+
+    private func complete(_ attempt: Attempt, with part: RestoreSchedule.Part? = nil) {
+        if let phase = attempt.phase, !attempt.hasFailed {
+            submit(.completePhase(id: attempt.id, phase, loop.nodeID, part), for: attempt)
+        }
+    }
+
+    private func fail(_ attempt: Attempt, _ reason: String) {
+        guard current === attempt, !attempt.hasFailed else { return }
+        attempt.hasFailed = true
+        release(attempt)
+        submit(
+            .failPoint(id: attempt.id, reason: "broker \(loop.nodeID): \(reason)", isForked: false),
+            for: attempt)
+    }
+
+    private func release(_ attempt: Attempt) {
+        uploader.cancelCuts()
+        if exchange(&attempt.holdsCommits, with: false) { askDataLoops(DataMessage.releaseCommits) { _ in } }
+    }
+
+    private func submit(_ command: RemoteCommand, for attempt: Attempt) {
+        guard current === attempt else { return }
+        controller.submit(.remote(command)) { [unowned self] outcome in
+            if outcome.error != nil {
+                loop.after(ms: Self.retryMs) { [unowned self] in submit(command, for: attempt) }
+            }
+        }
+    }
+}

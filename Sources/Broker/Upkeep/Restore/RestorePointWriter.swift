@@ -1,0 +1,186 @@
+import Coordination
+import Loops
+import Metadata
+import Partitions
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Begins restore points and writes them, while this broker is the `restorePointWriter`.
+final class RestorePointWriter {
+    private static let retryMs: Int64 = 200
+    private static let forkProblem: String =
+        "the bucket has a restore point of this history that this cluster did not write, so its disks were cloned or rolled back. "
+        + "Uploads have stopped. Restore a new cluster from the bucket, or give this one its own history with 'needletail cluster recover'"
+
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+    private var random: SeededGenerator
+    private var writtenID: Int64?
+    private var isBeginning: Bool = false
+    private var failures: (id: Int64?, count: Int) = (nil, 0)
+    private var notBefore: Instant = Instant(nanoseconds: 0)
+    private var failureLine: RepeatedLine = RepeatedLine()
+    private(set) var nextWake: Instant?
+
+    init(loop: ControlEnvironment, controller: ControllerClient, seed: UInt64) {
+        (self.loop, self.controller, random) = (loop, controller, SeededGenerator(seed: seed))
+    }
+
+    func advance() {
+        let (schedule, settings) = (loop.image.remote.schedule, loop.configs.remote)
+        nextWake = nil
+        if schedule.phase == .writing, schedule.pending == [loop.nodeID], let attempt = schedule.attempt,
+            attempt.id != writtenID
+        {
+            writtenID = attempt.id
+            write(attempt)
+        }
+        guard schedule.phase == nil, schedule.restoring == nil, !isBeginning,
+            loop.image.restorePointWriter == loop.nodeID
+        else { return }
+        noteOutcome(schedule)
+        // The rest of the interval is for the uploads. Deleted objects stay until a new point no longer needs them.
+        let periodMs = min(
+            settings.uploadIntervalMs * 3 / 4,
+            schedule.deletions == schedule.newest?.deletions ? .max : 10 * settings.taskIntervalMs)
+        let ageMs =
+            schedule.newest.map { abs(loop.turn.now.timestamp.milliseconds - $0.time.milliseconds) }
+            ?? periodMs
+        let due = max(notBefore, loop.now.adding(milliseconds: max(0, periodMs - ageMs)))
+        if due > loop.now { nextWake = due }
+        guard due <= loop.now, !schedule.isForked else { return }
+        isBeginning = true
+        controller.submit(.remote(.beginPoint(nonce: random.next()))) { [unowned self] _ in
+            (isBeginning, notBefore) = (false, loop.now.adding(milliseconds: min(periodMs, 5 * Self.retryMs)))
+        }
+    }
+
+    private func noteOutcome(_ schedule: RestoreSchedule) {
+        guard let problem = schedule.problem else { return failures = (nil, 0) }
+        if failures.id != schedule.attempt?.id {
+            failures = (schedule.attempt?.id, failures.count + 1)
+            notBefore = loop.now.adding(
+                milliseconds: loop.configs.remote.backoffMs(afterFailures: failures.count))
+        }
+        guard failures.count > 3 || schedule.isForked, failureLine.occurred(at: loop.now) != nil else {
+            return
+        }
+        loop.log(
+            schedule.isForked ? .error : .warning, "Cannot take a restore point.",
+            [("reason", problem), ("attempts", "\(failures.count)")])
+    }
+
+    @_optimize(none)
+    private func write(_ attempt: RestoreSchedule.Point) {
+        let steps = BucketSteps(io: loop.remote) { [unowned self] in
+            submit(
+                .failPoint(id: attempt.id, reason: "broker \(loop.nodeID): \($0)", isForked: false), attempt)
+        }
+        let configs = loop.effectiveConfigs
+        let callback = LoopCallback<(Coordination, Int64)>(on: .control) {
+            [unowned self] coordination, zxid in
+            var (export, pages) = (TreeExport(coordination, zxid: 0), [[UInt8]]())
+            steps.run { _ throws(RemoteError) in
+                let page = export.next(for: Caller.cluster(through: configs.broker).identities)
+                pages.append(page.encode())
+                guard page.isLast else { throw .pending }
+                var point = RestorePoint(configs)
+                point.znodes = pages
+                let digest = UUID128(digestOf: point.encode())
+                (point.time, point.zxid) = (attempt.time, zxid)
+                return (point, digest)
+            } then: { [unowned self] (point: RestorePoint, digest: UUID128) in
+                let schedule = configs.image.remote.schedule
+                if let newest = schedule.newest, schedule.problem == nil,
+                    (newest.digest, newest.deletions, Set(newest.parts)) == (
+                        digest, attempt.deletions, Set(attempt.parts)
+                    )
+                {
+                    return submit(.finishPoint(id: attempt.id, digest: nil), attempt)
+                }
+                upload(point, digest: digest, attempt, configs.image, steps)
+            }
+        }
+        loop.post(.quorum(.copyZnodes(callback)))
+    }
+
+    @_optimize(none)
+    private func upload(
+        _ point: RestorePoint, digest: UUID128, _ attempt: RestoreSchedule.Point, _ image: ClusterImage,
+        _ steps: BucketSteps
+    ) {
+        let layout = BucketLayout(image.history?.id ?? .zero)
+        var parts: [[UInt8]] = []
+        inSequence(attempt.parts[...]) { part, next in
+            let hint = "; check that \(TieringConfig.url) is the same store on all brokers"
+            steps.onDataLoss { steps.fail(.store(ObjectError(.notFound, "\($0)" + hint))) }.send(
+                .get(layout.key(of: part), nil)
+            ) {
+                parts.append($0.bytes)
+                next()
+            }
+        } then: { [unowned self] in
+            steps.run { _ throws(RemoteError) in
+                try Self.merge(parts, of: attempt, into: point, image).encode()
+            } then: { [unowned self] bytes in
+                // Before the write, so that a restore never picks a clone's point. After it, because two may write at once.
+                checkForks(attempt, image, steps) { [unowned self] in
+                    steps.send(.put(layout.points + attempt.name, bytes)) { [unowned self] _ in
+                        checkForks(attempt, image, steps) { [unowned self] in
+                            submit(.finishPoint(id: attempt.id, digest: digest), attempt)
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    private func checkForks(
+        _ attempt: RestoreSchedule.Point, _ image: ClusterImage, _ steps: BucketSteps,
+        then next: @escaping () -> Void
+    ) {
+        let newestID = image.remote.schedule.newest?.id ?? -1
+        steps.list(BucketLayout(image.history?.id ?? .zero).points) { [unowned self] keys in
+            let isForked = keys.contains {
+                BucketLayout.offset(in: $0) ?? -1 > newestID && BucketLayout.nonce(in: $0) != attempt.nonce
+            }
+            isForked
+                ? submit(.failPoint(id: attempt.id, reason: Self.forkProblem, isForked: true), attempt)
+                : next()
+        }
+    }
+
+    /// Leaves out what was deleted since the offsets were taken.
+    private static func merge(
+        _ parts: [[UInt8]], of attempt: RestoreSchedule.Point, into point: RestorePoint, _ image: ClusterImage
+    ) throws(RemoteError) -> RestorePoint {
+        var point = point
+        for (bytes, part) in zip(parts, attempt.parts) {
+            var input = FieldReader(slice: bytes[...])
+            guard UUID128(digestOf: bytes) == part.digest, let records = try? [MetadataRecord](from: &input)
+            else {
+                throw .store(ObjectError(.corrupt, "a broker's part of the restore point is corrupt"))
+            }
+            for case .remote(.log(let key, let log?)) in records where image.partitions[key] != nil {
+                let current = image.remote[key]
+                point.records.append(
+                    .remote(
+                        .log(
+                            key,
+                            log.trimmed(to: current?.manifest == nil ? log.requiredEnd : current?.start ?? 0))
+                    ))
+            }
+        }
+        return point
+    }
+
+    private func submit(_ command: RemoteCommand, _ attempt: RestoreSchedule.Point) {
+        guard loop.image.remote.schedule.attempt?.id == attempt.id else { return }
+        controller.submit(.remote(command)) { [unowned self] outcome in
+            if outcome.error != nil {
+                loop.after(ms: Self.retryMs) { [unowned self] in submit(command, attempt) }
+            }
+        }
+    }
+}

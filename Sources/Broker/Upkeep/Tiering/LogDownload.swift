@@ -1,0 +1,84 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import Records
+import RemoteLog
+import Vocabulary
+
+/// Rebuilds an elected replica's log from the bucket: all of a compacted log, and of a tiered one the records after
+/// its stable end. Every replica that does so gets the same batches. Runs in the work pool.
+final class LogDownload {
+    private static let stepBytes: Int = 1 << 20
+
+    private let partition: Partition
+    private let epoch: LeaderEpoch
+    private let log: RemoteLogState
+    private let now: Timestamp
+    private var producers: [ProducerTracker] = []
+    /// Nil while the old log is still there.
+    private var next: Offset?
+
+    init(_ partition: Partition, epoch: LeaderEpoch, from log: RemoteLogState, now: Timestamp) {
+        (self.partition, self.epoch, self.log, self.now) = (partition, epoch, log, now)
+    }
+
+    func run(_ objects: RemoteObjects) throws(RemoteError) {
+        guard let manifest = log.manifest else {
+            // Tiering was turned off during the wait, so the local log is all that there is.
+            if partition.logEnd >= log.requiredEnd { return }
+            return try begin(after: ProducerTracker(at: log.requiredEnd), compactedEnd: nil)
+        }
+        let index = RemoteIndex(partition.key, manifest, objects)
+        if producers.isEmpty { producers = try index.producers() }
+        let from = next ?? log.evictableEnd
+        let found = try RemoteReader(index, bound: manifest.end).batches(from: from, maxBytes: Self.stepBytes)
+        if next == nil {
+            try begin(
+                after: producers[0].offset == from ? producers[0] : ProducerTracker(at: from),
+                compactedEnd: manifest.isBackup ? manifest.end : nil)
+        }
+        guard let first = try? BatchHeader(found.bytes.span.bytes) else {
+            return try append(ending(from: from, manifest))
+        }
+        try append(found.bytes, spansStart: first.baseOffset < from.value)
+        next = found.end
+        objects.unpinAll()
+        throw .pending
+    }
+
+    /// Passes the offsets that the bucket has no records for. After a cluster restore, aborts the open transactions.
+    private func ending(from: Offset, _ manifest: RemoteLogState.Manifest) -> [UInt8] {
+        let open = log.restoredEnd > manifest.end ? producers[producers.count - 1].openTransactions : []
+        let markersStart = max(from.value, log.requiredEnd.value - Int64(open.count))
+        var batches = gapBatches(from.value..<markersStart, leaderEpoch: manifest.lastEpoch.value)
+        for (offset, producer) in zip(markersStart..., open) {
+            var marker = TransactionMarker(isCommit: false, coordinatorEpoch: producer.coordinatorEpoch)
+                .batch(
+                    producerID: producer.producerID, producerEpoch: producer.producerEpoch,
+                    now: Timestamp(milliseconds: manifest.newestTime))
+            marker.withUnsafeMutableBytes {
+                stamp($0, baseOffset: offset, leaderEpoch: manifest.lastEpoch.value)
+            }
+            batches += marker
+        }
+        return batches
+    }
+
+    private func begin(after producers: ProducerTracker, compactedEnd: Offset?) throws(RemoteError) {
+        do {
+            try partition.tier.beginRestore(after: producers, compactedEnd: compactedEnd, in: epoch, now: now)
+        } catch { throw Self.error(error) }
+    }
+
+    private func append(_ batches: [UInt8], spansStart: Bool = false) throws(RemoteError) {
+        do { try partition.tier.appendRestored(batches, spansStart: spansStart, in: epoch, now: now) } catch {
+            throw Self.error(error)
+        }
+    }
+
+    private static func error(_ failure: Partition.Failure) -> RemoteError {
+        .local(failure.diskError.map(LogError.disk) ?? .unfitting(failure.message))
+    }
+}

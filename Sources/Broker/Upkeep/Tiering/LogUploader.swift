@@ -1,0 +1,272 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Decides when the partitions that this broker leads upload, and records their manifests.
+final class LogUploader {
+    /// Receives the remote log that ends at the offset, or why there will be none soon.
+    typealias CutCompletion = (Result<RemoteLogState, MetadataError>) -> Void
+
+    private final class Entry {
+        let partition: Partition
+        let epoch: LeaderEpoch
+        /// Queued, uploading, or waiting for a retry.
+        var isBusy: Bool = false
+        /// Records before this offset do not wait for a full segment.
+        var dueEnd: Offset = 0
+        var dirtySince: Instant?
+        /// Nothing after the offset is uploaded until the remote log has reached it.
+        var cut: (end: Offset, completion: CutCompletion)?
+        /// The version of a compacted log that was last compared with its backup.
+        var compared: (cuts: Int, start: Offset) = (-1, 0)
+        /// A compaction has interrupted the last upload, and must not interrupt the next.
+        var wasOvertaken: Bool = false
+        var failures: (count: Int, reason: String) = (0, "")
+
+        init(_ partition: Partition, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
+    }
+
+    private static let uploadsMax: Int = 32
+    /// A restore point does not wait for a partition that has failed more often in a row.
+    private static let cutFailuresMax: Int = 2
+
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let controller: ControllerClient
+    private let budget: UploadBudget = UploadBudget()
+    private var random: SeededGenerator
+    private var entries: [TopicIDPartition: Entry] = [:]
+    private var queue: ArraySlice<Entry> = []
+    private var runningCount: Int = 0
+    private var failureLine: RepeatedLine = RepeatedLine()
+
+    init(loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, seed: UInt64) {
+        (self.loop, self.topics, self.controller, random) = (
+            loop, topics, controller, SeededGenerator(seed: seed)
+        )
+    }
+
+    /// - Parameter isUrgent: everything committed is due.
+    func check(_ partition: Partition, isUrgent: Bool = false) {
+        guard let entry = entry(for: partition) else { return }
+        if partition.tier.lagBytes == 0 {
+            entry.dirtySince = nil
+        } else {
+            entry.dirtySince = entry.dirtySince ?? loop.now
+        }
+        // Restore points normally come first.
+        if isUrgent
+            || loop.now.milliseconds(since: entry.dirtySince ?? loop.now)
+                >= loop.configs.remote.uploadIntervalMs
+        {
+            (entry.dueEnd, entry.dirtySince) = (partition.highWatermark, nil)
+        }
+        advance(entry)
+    }
+
+    func forgetFormerPartitions() {
+        for key in entries.filter({ !isCurrent($1) }).keys.sorted() { remove(key) }
+    }
+
+    // MARK: - Restore points
+
+    /// Takes the partition's high watermark as its offset. Later compaction could remove the values at that offset.
+    /// - Returns: nil if the partition does not upload. `completion` is not called then.
+    func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
+        guard let entry = entry(for: partition) else { return nil }
+        partition.tier.holdCompaction(true)
+        entry.cut = (partition.highWatermark, completion)
+        return entry.cut?.end
+    }
+
+    func uploadCuts() {
+        for key in entries.keys.sorted() {
+            guard let entry = entries[key], let cut = entry.cut else { continue }
+            (entry.dueEnd, entry.dirtySince) = (max(entry.dueEnd, cut.end), nil)
+            advance(entry)
+        }
+    }
+
+    func cancelCuts() {
+        for entry in entries.values where entry.cut.take() != nil {
+            entry.partition.tier.holdCompaction(entry.wasOvertaken)
+        }
+    }
+
+    private func endCut(of entry: Entry, _ result: Result<RemoteLogState, MetadataError>) {
+        entry.partition.tier.holdCompaction(entry.wasOvertaken)
+        entry.cut.take()?.completion(result)
+    }
+
+    // MARK: - Scheduling
+
+    private func isCurrent(_ entry: Entry) -> Bool {
+        entry.partition.epochLed == entry.epoch
+            && topics[entry.partition.topicID]?.config.log.tiering?.uploads == true
+            && !loop.image.remote.schedule.isForked
+    }
+
+    private func entry(for partition: Partition) -> Entry? {
+        if let known = entries[partition.key], isCurrent(known) { return known }
+        remove(partition.key)
+        let new = Entry(partition, epoch: partition.leaderEpoch)
+        if isCurrent(new) { entries[partition.key] = new }
+        return entries[partition.key]
+    }
+
+    private func remove(_ key: TopicIDPartition) {
+        guard let entry = entries.removeValue(forKey: key) else { return }
+        entry.wasOvertaken = false
+        endCut(
+            of: entry,
+            .failure(
+                MetadataError(
+                    .notLeaderOrFollower, "the leader or the configuration of \(entry.partition.id) changed"))
+        )
+    }
+
+    private func advance(_ entry: Entry) {
+        let partition = entry.partition
+        guard entries[partition.key] === entry else { return }
+        guard isCurrent(entry), let reader = partition.reader else { return remove(partition.key) }
+        if entry.failures.count > Self.cutFailuresMax {
+            endCut(
+                of: entry,
+                .failure(
+                    MetadataError(
+                        .kafkaStorageError, "\(partition.id) cannot be uploaded: \(entry.failures.reason)")))
+        }
+        if entry.isBusy { return }
+        let log = partition.tier.log ?? RemoteLogState()
+        let uploaded = log.manifest?.end ?? max(log.start, reader.startOffset)
+        let isOutdated =
+            log.manifest.map {
+                log.start >= $0.firstEnd
+                    || $0.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
+            } ?? false
+        if let cut = entry.cut, uploaded >= cut.end, !isOutdated { endCut(of: entry, .success(log)) }
+        let end = entry.cut?.end ?? partition.highWatermark
+        guard
+            isOutdated || uploaded < min(entry.dueEnd, end)
+                || reader.hasSegment(from: uploaded, to: end, loop.broker.config.remoteSizes)
+        else {
+            (entry.failures.count, entry.wasOvertaken) = (0, false)
+            return partition.tier.holdCompaction(entry.cut != nil)
+        }
+        entry.isBusy = true
+        queue.append(entry)
+        startUploads()
+    }
+
+    private func startUploads() {
+        while runningCount < Self.uploadsMax, let entry = queue.popFirst() {
+            guard let order = order(for: entry) else {
+                retry(entry, afterMs: loop.configs.remote.backoffMs(afterFailures: 2))
+                continue
+            }
+            runningCount += 1
+            let version = (order.reader.cutCount, order.reader.startOffset)
+            let source = UploadSource(order)
+            Upload(
+                source, loop: loop, budget: budget,
+                isWanted: { [unowned self] in entries[order.partition] === entry && isCurrent(entry) }
+            ) { [unowned self] result in
+                switch result {
+                case .failure(let error): finish(entry, error)
+                case .success(let state): commit(state, from: source, of: entry) { entry.compared = version }
+                }
+            }.advance()
+        }
+    }
+
+    /// Nil while a new leader's high watermark may be below that of its predecessor.
+    private func order(for entry: Entry) -> UploadSource.Order? {
+        let (partition, previous) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
+        guard let bounds = try? partition.bounds(currentEpoch: entry.epoch), !bounds.isBehindItsPast,
+            bounds.highWatermark >= previous.requiredEnd,
+            let history = loop.image.history, let config = topics[partition.topicID]?.config.log
+        else { return nil }
+        var sizes = loop.broker.config.remoteSizes
+        sizes.segmentBytes = min(sizes.segmentBytes, Int(loop.configs.remote.copyBytesPerSecond))
+        sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
+        let (isBackup, isExact) = (
+            previous.manifest?.isBackup ?? config.cleanupCompact, previous.end < entry.dueEnd
+        )
+        var end = entry.cut?.end ?? bounds.highWatermark
+        if !isBackup, !isExact, previous.manifest != nil,
+            !bounds.reader.hasSegment(from: previous.end, to: end, sizes)
+        {
+            end = previous.end
+        }
+        return UploadSource.Order(
+            partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup, end: end,
+            isExact: isExact,
+            name: ObjectName(
+                history: history.id, metadataOffset: loop.image.lastOffset.value, leaderEpoch: entry.epoch,
+                nonce: random.next()),
+            sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now.expiryTime)
+    }
+
+    private func commit(
+        _ state: RemoteLogState, from source: UploadSource, of entry: Entry, committed: @escaping () -> Void
+    ) {
+        let order = source.order
+        if state == order.previous {
+            committed()
+            return finish(entry, nil)
+        }
+        // Retention may have been running when tiering was turned on.
+        let state = order.previous.manifest == nil ? state.trimmed(to: order.reader.startOffset) : state
+        controller.submit(
+            .remote(.commit(order.partition, entry.epoch, previous: order.previous.manifest?.name, state))
+        ) { [unowned self] outcome in
+            if let error = outcome.error { return finish(entry, .local(.unfitting(error.message))) }
+            if let lost = source.lost {
+                loop.log(
+                    .error,
+                    "Records are in neither the local log nor the manifest. Reads of them fail until retention or 'needletail topic trim' passes them.",
+                    entry.partition.id.logFields + [
+                        ("from.offset", "\(lost.lowerBound)"), ("to.offset", "\(lost.upperBound)"),
+                    ])
+            }
+            committed()
+            finish(entry, nil)
+        }
+    }
+
+    @_optimize(none)
+    private func finish(_ entry: Entry, _ error: RemoteError?) {
+        runningCount -= 1
+        defer { startUploads() }
+        guard entries[entry.partition.key] === entry else { return }
+        if case .local(.stale)? = error { entry.wasOvertaken = true } else { entry.wasOvertaken = false }
+        entry.partition.tier.holdCompaction(entry.wasOvertaken || entry.cut != nil)
+        guard let error else {
+            (entry.failures.count, entry.isBusy) = (0, false)
+            return advance(entry)
+        }
+        entry.failures = (entry.failures.count + 1, "\(error)")
+        if case .local(.corrupted(_, let offset, _, _)) = error {
+            loop.post(.control(.suspected(entry.partition, from: offset)))
+        }
+        if entry.failures.count > 1, let count = failureLine.occurred(at: loop.now) {
+            loop.log(
+                error.isDataLoss ? .error : .warning,
+                "Cannot upload to the object store; the records stay on local disks.",
+                entry.partition.id.logFields + [("reason", "\(error)"), ("failures", "\(count)")])
+        }
+        advance(entry)
+        retry(entry, afterMs: loop.configs.remote.backoffMs(afterFailures: entry.failures.count))
+    }
+
+    private func retry(_ entry: Entry, afterMs: Int64) {
+        loop.after(ms: afterMs) { [unowned self] in
+            entry.isBusy = false
+            advance(entry)
+        }
+    }
+}

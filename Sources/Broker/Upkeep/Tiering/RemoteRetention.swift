@@ -1,0 +1,103 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Applies `retention.ms` and `retention.bytes` to tiered partitions, by moving their log start in the metadata.
+/// Replicas and manifests follow. Deleting all that is uploaded needs no request to the store, so an outage
+/// cannot make a local log outgrow its total retention.
+final class RemoteRetention {
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+    private var checking: Set<TopicIDPartition> = []
+    private var failureLine: RepeatedLine = RepeatedLine()
+
+    init(loop: ControlEnvironment, controller: ControllerClient) {
+        (self.loop, self.controller) = (loop, controller)
+    }
+
+    /// - Parameter includesLocal: records that are not uploaded may be due.
+    func check(_ partition: Partition, _ config: LogConfig, includesLocal: Bool) {
+        // During a restore, the share groups that hold records back may not be there yet.
+        guard config.cleanupDelete, partition.tier.isTiered, let epoch = partition.epochLed,
+            loop.image.remote.schedule.restoring == nil
+        else { return }
+        let (manifest, now) = (partition.tier.log?.manifest, loop.turn.now.expiryTime)
+        let cutoff = config.retentionMs < 0 ? .min : now.milliseconds - config.retentionMs
+        let excess =
+            config.retentionBytes < 0
+            ? -1 : (manifest?.byteCount ?? 0) + partition.tier.lagBytes - config.retentionBytes
+        let isDue = manifest.map { $0.firstTime < cutoff || $0.firstBytes <= excess } ?? false
+        if includesLocal { checkLocal(partition, epoch, config, after: manifest, cutoff: cutoff) }
+        guard isDue, let manifest, checking.insert(partition.key).inserted else { return }
+        loop.remote.run { objects throws(RemoteError) in
+            let index = RemoteIndex(partition.key, manifest, objects)
+            return try (
+                index.end(within: excess), index.end(olderThan: cutoff),
+                index.end(olderThan: min(cutoff, now.milliseconds - config.shareRetentionMs))
+            )
+        } completion: { [unowned self] result in
+            checking.remove(partition.key)
+            switch result {
+            case .success(let (bySize, byTime, forced)):
+                apply(to: partition, epoch, config, bySize: bySize, byTime: byTime, forced: forced)
+            case .failure(let error):
+                guard failureLine.occurred(at: loop.now) != nil else { return }
+                loop.log(
+                    .warning, "Cannot apply retention to remote data.",
+                    partition.id.logFields + [("reason", "\(error)")])
+            }
+        }
+    }
+
+    private func checkLocal(
+        _ partition: Partition, _ epoch: LeaderEpoch, _ config: LogConfig,
+        after manifest: RemoteLogState.Manifest?, cutoff: Int64
+    ) {
+        let now = loop.turn.now.expiryTime
+        // The maintenance rounds report a failing disk.
+        loop.remote.run({ _ in try? partition.tier.localExpiry(at: now) }) { [unowned self] result in
+            guard case .success(let (expiry, bySize)?) = result, partition.tier.log?.manifest == manifest
+            else { return }
+            let newest = manifest?.newestTime ?? .min
+            let byTime = newest < cutoff ? expiry : nil
+            apply(
+                to: partition, epoch, config, bySize: bySize ?? 0, byTime: byTime?.end ?? 0,
+                forced: newest < now.milliseconds - config.shareRetentionMs ? byTime?.forcedEnd ?? 0 : 0)
+        }
+    }
+
+    private func apply(
+        to partition: Partition, _ epoch: LeaderEpoch, _ config: LogConfig, bySize: Offset, byTime: Offset,
+        forced: Offset
+    ) {
+        // The operator may have raised the retention while the store was slow.
+        guard partition.epochLed == epoch,
+            loop.configs.config(of: partition.id.topic, in: loop.image).log == config
+        else { return }
+        guard loop.image.topic(named: TopicName.shareGroupState) != nil else {
+            return trim(partition, to: max(bySize, byTime))
+        }
+        trim(partition, to: bySize)
+        guard byTime > max(bySize, partition.tier.logStart) else { return }
+        let expiry = LogExpiry(
+            end: byTime, forcedEnd: forced, retentionMs: config.retentionMs,
+            shareRetentionMs: config.shareRetentionMs)
+        loop.post(.data(.share(RetentionCheck([(partition, expiry)])), to: LoopID(0)))
+    }
+
+    func trim(_ partition: Partition, to start: Offset) {
+        guard let epoch = partition.epochLed, start > partition.tier.logStart,
+            start <= partition.highWatermark
+        else { return }
+        controller.submit(.remote(.trim(partition.key, epoch, start: start))) { [unowned loop] outcome in
+            guard outcome.error == nil else { return }
+            loop.log(
+                .info, "Retention deleted records of a tiered partition.",
+                partition.id.logFields + [("log.start.offset", "\(start)")])
+        }
+    }
+}

@@ -1,0 +1,27 @@
+import Metadata
+
+/// The broker's properties for tiered storage.
+struct RemoteSettings {
+    let isEnabled: Bool
+    let url: String
+    let taskIntervalMs: Int64
+    let uploadIntervalMs: Int64
+    let leaseMs: Int64
+    let copyBytesPerSecond: Int64
+
+    init(_ configs: EffectiveConfigs) {
+        // Leaves room for arithmetic.
+        func duration(_ name: String) -> Int64 { min(max(1, Int64(configs.number(name))), 1 << 40) }
+        (isEnabled, url) = (
+            configs.hasRemoteStorage, ConfigDefinition.trimmed(configs.text(TieringConfig.url) ?? "")
+        )
+        uploadIntervalMs = duration("remote.storage.upload.interval.ms")
+        taskIntervalMs = min(duration("remote.log.manager.task.interval.ms"), uploadIntervalMs)
+        leaseMs = duration("remote.storage.restore.lease.ms")
+        copyBytesPerSecond = Int64(configs.number("remote.log.manager.copy.max.bytes.per.second"))
+    }
+
+    func backoffMs(afterFailures count: Int) -> Int64 {
+        min(100 << min(count, 20), max(taskIntervalMs, 1000))
+    }
+}

@@ -1,0 +1,108 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// The control loop's parts for tiered storage, and the periodic check that gives them work.
+final class TieredStorage {
+    let retention: RemoteRetention
+    private let loop: ControlEnvironment
+    private let topics: HostedTopics
+    private let roles: ReplicaRoles
+    private let uploader: LogUploader
+    private let downloader: LogDownloader
+    private let cut: RestorePointCut
+    private let writer: RestorePointWriter
+    private let collector: ObjectCollector
+    private let leases: LeaseKeeper
+    private var nextCheck: Instant = Instant(nanoseconds: 0)
+    private var enabledAt: Timestamp?
+
+    @_optimize(none)
+    init(
+        loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, roles: ReplicaRoles,
+        disks: DiskMonitor, seed: UInt64
+    ) {
+        (self.loop, self.topics, self.roles) = (loop, topics, roles)
+        retention = RemoteRetention(loop: loop, controller: controller)
+        uploader = LogUploader(loop: loop, topics: topics, controller: controller, seed: seed &+ 1)
+        downloader = LogDownloader(loop: loop, roles: roles, disks: disks)
+        cut = RestorePointCut(loop: loop, topics: topics, controller: controller, uploader: uploader)
+        writer = RestorePointWriter(loop: loop, controller: controller, seed: seed &+ 2)
+        collector = ObjectCollector(loop: loop, controller: controller)
+        leases = LeaseKeeper(loop: loop)
+    }
+
+    private var isRunning: Bool { loop.configs.remote.isEnabled && loop.phase == .serving }
+
+    var nextWake: Instant? { isRunning ? Instant.earliest(nextCheck, writer.nextWake) : nil }
+
+    func advance() {
+        for partition in roles.takeRestoring() { downloader.add(partition) }
+        cut.advance()
+        guard isRunning else { return }
+        if loop.now >= nextCheck { check() }
+        writer.advance()
+        let now = loop.turn.now.timestamp
+        enabledAt = enabledAt ?? now
+        loop.broker.remote.count {
+            $0.restorePointAgeMs = max(
+                0,
+                now.milliseconds - (loop.image.remote.schedule.newest?.time ?? enabledAt ?? now).milliseconds)
+            ($0.uploadIntervalMs, $0.restoringPartitions) = (
+                loop.configs.remote.uploadIntervalMs, downloader.count
+            )
+        }
+    }
+
+    func noteChanges(_ records: [MetadataRecord]) {
+        for case .remote(.log(let key, _)) in records {
+            if let partition = loop.upkeep.partition(key) { remoteLogChanged(of: partition) }
+        }
+    }
+
+    func noteSnapshot() {
+        guard loop.image.remote.hasLogs else { return }
+        for partition in loop.upkeep.partitions(where: { loop.image.remote[$0.key] != nil }) {
+            remoteLogChanged(of: partition)
+        }
+    }
+
+    private func remoteLogChanged(of partition: Partition) {
+        roles.updateRemoteLog(of: partition)
+        loop.upkeep.requestRetention(in: partition)
+    }
+
+    func localRetentionBlocked(in partition: Partition) {
+        guard partition.isLed, let config = topics[partition.topicID]?.config.log else { return }
+        uploader.check(partition, isUrgent: true)
+        retention.check(partition, config, includesLocal: true)
+    }
+
+    private func check() {
+        nextCheck = loop.now.adding(milliseconds: loop.configs.remote.taskIntervalMs)
+        uploader.forgetFormerPartitions()
+        var totals: (bytes: Int64, segments: Int64, lag: Int64) = (0, 0, 0)
+        for topic in topics.all.values.filter({ $0.config.log.tiering != nil }).sorted(by: { $0.id < $1.id })
+        {
+            for case let partition? in topic.partitions {
+                if partition.tier.needsTrim { loop.upkeep.requestRetention(in: partition) }
+                guard partition.isLed else { continue }
+                uploader.check(partition)
+                retention.check(partition, topic.config.log, includesLocal: false)
+                let manifest = partition.tier.log?.manifest
+                (totals.bytes, totals.segments) = (
+                    totals.bytes + (manifest?.byteCount ?? 0), totals.segments + (manifest?.segmentCount ?? 0)
+                )
+                if topic.config.log.tiering?.uploads == true { totals.lag += partition.tier.lagBytes }
+            }
+        }
+        loop.broker.remote.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
+        guard loop.image.restorePointWriter == loop.nodeID else { return }
+        leases.renewIfDue()
+        collector.startIfDue()
+    }
+}

@@ -1,0 +1,107 @@
+import CommitLog
+import Loops
+import Metadata
+import Partitions
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Limits the memory of all uploads in progress.
+final class UploadBudget {
+    private static let bytesMax: Int = 32 << 20
+
+    private var bytes: Int = 0
+    private var waiting: [(bytes: Int, resume: () -> Void)] = []
+
+    func reserve(_ count: Int, then resume: @escaping () -> Void) {
+        waiting.append((count, resume))
+        release(0)
+    }
+
+    func release(_ count: Int) {
+        bytes -= count
+        while !waiting.isEmpty, bytes < Self.bytesMax {
+            let next = waiting.removeFirst()
+            bytes += next.bytes
+            next.resume()
+        }
+    }
+}
+
+/// Writes the objects of one `UploadSource`, several at a time, and verifies each.
+final class Upload {
+    private static let objectsInFlightMax: Int = 8
+    private static let verifiedBytes: Int = 64
+
+    private unowned let loop: ControlEnvironment
+    private unowned let budget: UploadBudget
+    private let source: UploadSource
+    private let isWanted: () -> Bool
+    private let completion: (Result<RemoteLogState, RemoteError>) -> Void
+    private var inFlight: Int = 0
+    private var isReading: Bool = false
+    private var outcome: Result<RemoteLogState, RemoteError>?
+
+    init(
+        _ source: UploadSource, loop: ControlEnvironment, budget: UploadBudget,
+        isWanted: @escaping () -> Bool, completion: @escaping (Result<RemoteLogState, RemoteError>) -> Void
+    ) {
+        (self.source, self.loop, self.budget, self.isWanted, self.completion) = (
+            source, loop, budget, isWanted, completion
+        )
+    }
+
+    func advance() {
+        if isReading || inFlight >= Self.objectsInFlightMax { return }
+        if !isWanted() { outcome = .failure(.local(.stale)) }
+        if let outcome { return inFlight == 0 ? completion(outcome) : () }
+        isReading = true
+        let order = source.order
+        let reserved = min(
+            order.sizes.segmentBytes,
+            order.reader.byteCount(from: order.isBackup ? 0 : order.previous.end, bound: order.end))
+        budget.reserve(reserved) { [self] in
+            loop.remote.run(source.next) { [self] result in
+                let objects = (try? result.get()) ?? []
+                if case .failure(let error) = result { outcome = .failure(error) }
+                (outcome, isReading, inFlight) = (
+                    outcome ?? source.result.map { .success($0) }, false, inFlight + objects.count
+                )
+                for object in objects { put(object) }
+                budget.release(reserved - objects.reduce(0) { $0 + $1.bytes.count })
+                advance()
+            }
+        }
+    }
+
+    private func put(_ object: ManifestBuilder.Object) {
+        let rate = loop.broker.remote.copyRate
+        if let free = rate.nextFree(after: loop.now) {
+            return loop.timers.schedule(free) { [self] in put(object) }
+        }
+        let (key, count, tail) = (
+            object.key, object.bytes.count, Array(object.bytes.suffix(Self.verifiedBytes))
+        )
+        rate.charge(count, at: loop.now)
+        loop.remote.send(.put(key, object.bytes)) { [self] result in
+            budget.release(count)
+            if case .failure(let error) = result { return finishObject(error) }
+            // The store has checked the content. This shows that the object can be read, and ends where it should.
+            loop.remote.send(.get(key, count - tail.count..<count + 1)) { [self] result in
+                switch result {
+                case .failure(let error): finishObject(error)
+                case .success(let found):
+                    finishObject(
+                        found.bytes == tail
+                            ? nil : ObjectError(.corrupt, "\(key) differs from what was uploaded"))
+                }
+            }
+        }
+    }
+
+    private func finishObject(_ error: ObjectError?) {
+        inFlight -= 1
+        if let error, !Canary.ignoresFailedUploads.isChosen { outcome = .failure(.store(error)) }
+        advance()
+    }
+}

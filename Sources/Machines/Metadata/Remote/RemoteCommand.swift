@@ -1,0 +1,96 @@
+package import Vocabulary
+
+/// The controller commands of tiered storage.
+package enum RemoteCommand: Sendable {
+    /// A leader has uploaded a successor of the manifest `previous`.
+    case commit(TopicIDPartition, LeaderEpoch, previous: ObjectName?, RemoteLogState)
+    /// A leader deletes the records before an offset.
+    case trim(TopicIDPartition, LeaderEpoch, start: Offset)
+
+    case beginPoint(nonce: UInt64)
+    case completePhase(id: Int64, RestoreSchedule.Phase, BrokerID, RestoreSchedule.Part?)
+    case failPoint(id: Int64, reason: String, isForked: Bool)
+    /// A nil digest means that the newest point is still current.
+    case finishPoint(id: Int64, digest: UUID128?)
+    case collected(id: Int64)
+
+    /// Adds records of a restore point of that history. Repeating it does no harm.
+    case restore(UUID128, [MetadataRecord], isLast: Bool)
+    case ownSources
+
+    private enum Kind: UInt64 {
+        case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
+            ownSources
+    }
+
+    @_optimize(none)
+    func encode(to out: inout FieldWriter) {
+        switch self {
+        case .commit(let key, let epoch, let previous, let state):
+            out.put(type: Kind.commit)
+            key.encode(to: &out)
+            out.put(zigzag: epoch.value)
+            out.put(previous) { $1.encode(to: &$0) }
+            state.encode(to: &out)
+        case .trim(let key, let epoch, let start):
+            out.put(type: Kind.trim)
+            key.encode(to: &out)
+            out.put(zigzag: epoch.value)
+            out.put(zigzag: start.value)
+        case .beginPoint(let nonce):
+            out.put(type: Kind.beginPoint)
+            out.put(nonce)
+        case .completePhase(let id, let phase, let broker, let part):
+            out.put(type: Kind.completePhase)
+            out.put(zigzag: id)
+            out.put(phase.rawValue)
+            out.put(broker)
+            out.put(part) { $1.encode(to: &$0) }
+        case .failPoint(let id, let reason, let isForked):
+            out.put(type: Kind.failPoint)
+            out.put(zigzag: id)
+            out.put(reason)
+            out.put(isForked)
+        case .finishPoint(let id, let digest):
+            out.put(type: Kind.finishPoint)
+            out.put(zigzag: id)
+            out.put(digest) { $0.put($1) }
+        case .collected(let id):
+            out.put(type: Kind.collected)
+            out.put(zigzag: id)
+        case .restore(let history, let records, let isLast):
+            out.put(type: Kind.restore)
+            out.put(history)
+            records.encode(to: &out)
+            out.put(isLast)
+        case .ownSources: out.put(type: Kind.ownSources)
+        }
+    }
+
+    @_optimize(none)
+    init(from input: inout FieldReader) throws(FieldError) {
+        switch try input.type(Kind.self) {
+        case .commit:
+            self = try .commit(
+                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()),
+                previous: input.optional(ObjectName.init(from:)), RemoteLogState(from: &input))
+        case .trim:
+            self = try .trim(
+                TopicIDPartition(from: &input), LeaderEpoch(input.zigzag32()), start: Offset(input.zigzag64())
+            )
+        case .beginPoint: self = .beginPoint(nonce: try input.integer(UInt64.self))
+        case .completePhase:
+            self = try .completePhase(
+                id: input.zigzag64(), input.choice(RestoreSchedule.Phase.self, "phase"), input.broker(),
+                input.optional(RestoreSchedule.Part.init(from:)))
+        case .failPoint:
+            self = try .failPoint(id: input.zigzag64(), reason: input.string(), isForked: input.boolean())
+        case .finishPoint:
+            self = try .finishPoint(id: input.zigzag64(), digest: input.boolean() ? input.uuid() : nil)
+        case .collected: self = .collected(id: try input.zigzag64())
+        case .restore:
+            self = try .restore(input.uuid(), [MetadataRecord](from: &input), isLast: input.boolean())
+        case .ownSources: self = .ownSources
+        }
+    }
+}

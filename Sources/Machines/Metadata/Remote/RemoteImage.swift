@@ -1,0 +1,95 @@
+import HashTreeCollections
+package import Vocabulary
+
+/// Tiered storage's part of the `ClusterImage`. A class, so that an image stays cheap to copy.
+package final class RemoteImage: Equatable, Sendable {
+    private let logs: TreeDictionary<TopicIDPartition, RemoteLogState>
+    package let schedule: RestoreSchedule
+    package let sources: [RemoteSource]
+
+    init(
+        logs: TreeDictionary<TopicIDPartition, RemoteLogState> = [:],
+        schedule: RestoreSchedule = RestoreSchedule(), sources: [RemoteSource] = []
+    ) {
+        (self.logs, self.schedule, self.sources) = (logs, schedule, sources)
+    }
+
+    @_optimize(none)
+    package static func == (a: RemoteImage, b: RemoteImage) -> Bool {
+        a.logs == b.logs && a.schedule == b.schedule && a.sources == b.sources
+    }
+
+    package subscript(key: TopicIDPartition) -> RemoteLogState? { logs.isEmpty ? nil : logs[key] }
+
+    package var hasLogs: Bool { !logs.isEmpty }
+
+    package func source(_ history: UUID128) -> RemoteSource? { sources.first { $0.history == history } }
+
+    var snapshotRecords: [MetadataRecord] {
+        var records: [RemoteRecord] =
+            logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }
+        if schedule != RestoreSchedule() { records.append(.schedule(schedule)) }
+        return records.map { .remote($0) }
+    }
+
+    func applying(_ record: RemoteRecord) -> RemoteImage {
+        var (logs, schedule, sources) = (logs, schedule, sources)
+        switch record {
+        case .log(let key, let state):
+            if let old = logs[key], let manifest = old.manifest,
+                old.start != state?.start || manifest.byteCount > state?.manifest?.byteCount ?? 0
+            {
+                schedule.deletions += 1
+            }
+            logs[key] = state
+        case .schedule(let new): schedule = new
+        case .source(let source): sources = sources.filter { $0.history != source.history } + [source]
+        }
+        return RemoteImage(logs: logs, schedule: schedule, sources: sources)
+    }
+
+    func removing(_ topic: TopicState) -> RemoteImage {
+        if logs.isEmpty, schedule == RestoreSchedule() { return self }
+        var (logs, schedule) = (logs, schedule)
+        for index in 0...topic.partitionCount {
+            logs[TopicIDPartition(topic: topic.id, partition: index)] = nil
+        }
+        schedule.deletions += 1
+        return RemoteImage(logs: logs, schedule: schedule, sources: sources)
+    }
+
+    /// Fails the attempt in progress if the record invalidates its offsets, or removes a broker that it needs.
+    func checkingAttempt(after record: MetadataRecord) -> RemoteImage {
+        guard let phase = schedule.phase else { return self }
+        let isCutting = phase.rawValue < RestoreSchedule.Phase.uploading.rawValue
+        var schedule = schedule
+        switch record {
+        case .partitionCreated where isCutting: schedule.fail("a partition was created")
+        case .partitionChanged(_, let change) where isCutting && change.leaderEpoch != nil:
+            schedule.fail("a partition leader changed")
+        case .brokerFenced(let id, _), .brokerUnregistered(let id, _):
+            if isCutting || schedule.pending.contains(id) { schedule.fail("broker \(id) was fenced") }
+        default: return self
+        }
+        return applying(.schedule(schedule))
+    }
+
+    /// For a cluster that continues under a new history id, while the old one may still be running.
+    func records(leaving history: UUID128) -> [MetadataRecord] {
+        if logs.isEmpty, schedule == RestoreSchedule() { return [] }
+        var next = RestoreSchedule()
+        next.restoring = schedule.restoring
+        return [
+            .remote(.source(RemoteSource(history: history, url: nil, point: schedule.newest?.name))),
+            .remote(.schedule(next)),
+        ]
+    }
+}
+
+extension ClusterImage {
+    /// The broker that writes restore points and deletes unused objects.
+    package var restorePointWriter: BrokerID? {
+        let active = brokersByID.filter(\.isActive)
+        return (active.first { demotions[$0.id] == nil } ?? active.first)?.id
+    }
+}

@@ -1,0 +1,96 @@
+package import Vocabulary
+
+/// What the metadata log holds of a partition's remote data. Its size does not depend on the number of segments.
+package struct RemoteLogState: Hashable, Sendable {
+    /// Points to the current manifest, and has what an idle partition needs to know without reading it.
+    package struct Manifest: Hashable, Sendable {
+        package let name: ObjectName
+        /// A copy of a compacted log, which stays complete on local disks.
+        package let isBackup: Bool
+        package var segments: ObjectRange = ObjectRange()
+        package var producers: ObjectRange = ObjectRange()
+        package var end: Offset = 0
+        /// Every transaction that began before this offset has its marker before `end`.
+        package var stableEnd: Offset = 0
+        package var openTransactions: Int64 = 0
+        package var lastEpoch: LeaderEpoch = .unknown
+        package var byteCount: Int64 = 0
+        package var segmentCount: Int64 = 0
+        /// Of the first segment.
+        package var firstEnd: Offset = 0
+        package var firstBytes: Int64 = 0
+        package var firstTime: Int64 = 0
+        package var newestTime: Int64 = 0
+
+        package init(name: ObjectName, isBackup: Bool) { (self.name, self.isBackup) = (name, isBackup) }
+    }
+
+    /// Records before this offset are deleted, wherever copies remain.
+    package private(set) var start: Offset
+    package var startEpoch: LeaderEpoch = .unknown
+    /// Where a restored log ends, after the abort markers of its open transactions. 0 if it was not restored.
+    package var restoredEnd: Offset = 0
+    package private(set) var manifest: Manifest?
+
+    package init(start: Offset = 0, manifest: Manifest? = nil) {
+        (self.start, self.manifest) = (start, manifest.flatMap { $0.end > start ? $0 : nil })
+    }
+
+    /// The first offset that is neither uploaded nor deleted.
+    package var end: Offset { manifest?.end ?? start }
+
+    /// A replica with a shorter log must be restored from the bucket before it leads.
+    package var requiredEnd: Offset { max(end, restoredEnd) }
+
+    /// Replicas need not keep the records before this offset.
+    package var evictableEnd: Offset {
+        manifest.map { $0.isBackup ? start : max(start, $0.stableEnd) } ?? start
+    }
+
+    package func trimmed(to offset: Offset) -> RemoteLogState {
+        guard offset > start else { return self }
+        var next = RemoteLogState(start: offset, manifest: manifest)
+        next.restoredEnd = restoredEnd
+        if startEpoch == next.manifest?.lastEpoch { next.startEpoch = startEpoch }
+        return next
+    }
+
+    /// The state of the log in a cluster that is restored to the given high watermark.
+    package func restored(at cut: Offset) -> RemoteLogState {
+        guard let manifest else { return RemoteLogState(start: max(start, cut)) }
+        var next = self
+        next.restoredEnd = max(cut, manifest.end) + manifest.openTransactions
+        return next
+    }
+
+    package func encode(to out: inout FieldWriter) {
+        for value in [start.value, Int64(startEpoch.value), restoredEnd.value] { out.put(zigzag: value) }
+        out.put(manifest) { out, manifest in
+            manifest.name.encode(to: &out)
+            out.put(manifest.isBackup)
+            manifest.segments.encode(to: &out)
+            manifest.producers.encode(to: &out)
+            for value in [
+                manifest.end.value, manifest.stableEnd.value, manifest.openTransactions,
+                Int64(manifest.lastEpoch.value), manifest.byteCount,
+                manifest.segmentCount, manifest.firstEnd.value, manifest.firstBytes, manifest.firstTime,
+                manifest.newestTime,
+            ] { out.put(zigzag: value) }
+        }
+    }
+
+    package init(from input: inout FieldReader) throws(FieldError) {
+        (start, startEpoch, restoredEnd) = try (
+            Offset(input.zigzag64()), LeaderEpoch(input.zigzag32()), Offset(input.zigzag64())
+        )
+        guard try input.boolean() else { return }
+        var found = try Manifest(name: ObjectName(from: &input), isBackup: input.boolean())
+        (found.segments, found.producers) = try (ObjectRange(from: &input), ObjectRange(from: &input))
+        (found.end, found.stableEnd) = try (Offset(input.zigzag64()), Offset(input.zigzag64()))
+        (found.openTransactions, found.lastEpoch) = try (input.zigzag64(), LeaderEpoch(input.zigzag32()))
+        (found.byteCount, found.segmentCount) = try (input.zigzag64(), input.zigzag64())
+        (found.firstEnd, found.firstBytes) = try (Offset(input.zigzag64()), input.zigzag64())
+        (found.firstTime, found.newestTime) = try (input.zigzag64(), input.zigzag64())
+        manifest = found
+    }
+}

@@ -1,0 +1,65 @@
+package import Vocabulary
+
+/// An earlier history, whose objects this cluster reads after a restore or a recovery.
+package struct RemoteSource: Hashable, Sendable {
+    package let history: UUID128
+    /// Nil: `remote.storage.url`.
+    package var url: String?
+    /// The name of the restore point that this cluster began with, if there was one.
+    package let point: String?
+    /// The operator has said that its cluster is gone, so this one deletes its unused objects.
+    package var isOwned: Bool = false
+
+    package init(history: UUID128, url: String?, point: String?) {
+        (self.history, self.url, self.point) = (history, url, point)
+    }
+}
+
+/// The metadata records of tiered storage.
+package enum RemoteRecord: Hashable, Sendable {
+    /// Nil: tiered storage was turned off.
+    case log(TopicIDPartition, RemoteLogState?)
+    case schedule(RestoreSchedule)
+    case source(RemoteSource)
+
+    private enum Kind: UInt64 { case log = 1, schedule = 2, source = 3 }
+
+    func encode(to out: inout FieldWriter) {
+        switch self {
+        case .log(let key, let state):
+            out.put(type: Kind.log)
+            key.encode(to: &out)
+            out.put(state) { $1.encode(to: &$0) }
+        case .schedule(let schedule):
+            out.put(type: Kind.schedule)
+            schedule.encode(to: &out)
+        case .source(let source):
+            out.put(type: Kind.source)
+            out.put(source.history)
+            out.put(source.url)
+            out.put(source.point)
+            out.put(source.isOwned)
+        }
+    }
+
+    init(from input: inout FieldReader) throws(FieldError) {
+        switch try input.type(Kind.self) {
+        case .log: self = try .log(TopicIDPartition(from: &input), input.optional(RemoteLogState.init(from:)))
+        case .schedule: self = .schedule(try RestoreSchedule(from: &input))
+        case .source:
+            var source = try RemoteSource(
+                history: input.uuid(), url: input.nullableString(), point: input.nullableString())
+            source.isOwned = try input.boolean()
+            self = .source(source)
+        }
+    }
+}
+
+extension [MetadataRecord] {
+    package func encode(to out: inout FieldWriter) { out.put(self) { $0.put(data: $1.encode()) } }
+
+    package init(from input: inout FieldReader) throws(FieldError) {
+        self = try input.array { input throws(FieldError) in try MetadataRecord(decoding: input.data() ?? [])
+        }
+    }
+}

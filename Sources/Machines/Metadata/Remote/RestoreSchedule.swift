@@ -1,0 +1,116 @@
+package import Vocabulary
+
+/// The newest restore point, and the progress of the next.
+package struct RestoreSchedule: Hashable, Sendable {
+    /// Every broker completes a phase before any begins the next. That order makes the offsets a consistent cut.
+    package enum Phase: UInt8, Sendable {
+        /// Coordinators finish the commits in progress, and hold back the markers of new ones.
+        case holdingCommits = 0
+        /// Leaders note their high watermarks: positions first, and then the data that they refer to.
+        case groups = 1, queues = 2, data = 3
+        /// Commits continue. Leaders upload exactly up to the noted offsets.
+        case uploading = 4
+        /// One broker writes the restore point.
+        case writing = 5
+    }
+
+    /// An object with the logs that one broker leads.
+    package struct Part: Hashable, Sendable {
+        /// The restore point that it was written for. Later ones use it while nothing changes.
+        package let pointID: Int64
+        package let digest: UUID128
+
+        package init(pointID: Int64, digest: UUID128) { (self.pointID, self.digest) = (pointID, digest) }
+    }
+
+    package struct Point: Hashable, Sendable {
+        /// The metadata offset at which it began.
+        package let id: Int64
+        /// Stays the same until an attempt completes, which tells this cluster's points from a clone's.
+        package let nonce: UInt64
+        /// It holds everything that was committed before.
+        package var time: Timestamp
+        package let deletions: Int64
+        package var parts: [Part] = []
+        /// Of its metadata and znodes.
+        package var digest: UUID128 = .zero
+
+        package var name: String { sortableText(id) + "-" + String(nonce, radix: 16) }
+    }
+
+    package var newest: Point?
+    /// The objects that only earlier points used are deleted.
+    package var isCollected: Bool = false
+    /// In progress while `phase` is set. Otherwise the last one that has failed, if that came after `newest`.
+    package var attempt: Point?
+    package var phase: Phase?
+    /// The brokers that have not completed the phase.
+    package var pending: [BrokerID] = []
+    /// Why the last attempt failed.
+    package var problem: String?
+    /// A copy of this cluster writes under the same history id, and may delete this cluster's uploads.
+    package var isForked: Bool = false
+    /// Counts the deletions of remote data.
+    package var deletions: Int64 = 0
+    /// The history that `cluster restore` is filling the cluster from.
+    package var restoring: UUID128?
+
+    package init() {}
+
+    mutating func fail(_ reason: String) { (phase, pending, problem) = (nil, [], reason) }
+
+    func encode(to out: inout FieldWriter) {
+        for point in [newest, attempt] { out.put(point) { $1.encode(to: &$0) } }
+        out.put(isCollected)
+        out.put(phase) { $0.put($1.rawValue) }
+        out.put(pending)
+        out.put(problem)
+        out.put(isForked)
+        out.put(zigzag: deletions)
+        out.put(restoring) { $0.put($1) }
+    }
+
+    init(from input: inout FieldReader) throws(FieldError) {
+        (newest, attempt) = try (input.optional(Point.init(from:)), input.optional(Point.init(from:)))
+        isCollected = try input.boolean()
+        phase = try input.boolean() ? input.choice(Phase.self, "phase") : nil
+        (pending, problem) = try (input.brokers(), input.nullableString())
+        (isForked, deletions) = try (input.boolean(), input.zigzag64())
+        restoring = try input.boolean() ? input.uuid() : nil
+    }
+}
+
+/// A number that is not negative, with leading zeros, so that a bucket lists its keys in numeric order.
+package func sortableText(_ number: Int64) -> String {
+    let digits = String(number)
+    return String(repeating: "0", count: 20 - digits.utf8.count) + digits
+}
+
+extension RestoreSchedule.Part {
+    func encode(to out: inout FieldWriter) {
+        out.put(zigzag: pointID)
+        out.put(digest)
+    }
+
+    init(from input: inout FieldReader) throws(FieldError) {
+        try self.init(pointID: input.zigzag64(), digest: input.uuid())
+    }
+}
+
+extension RestoreSchedule.Point {
+    fileprivate func encode(to out: inout FieldWriter) {
+        out.put(zigzag: id)
+        out.put(nonce)
+        out.put(zigzag: time.milliseconds)
+        out.put(zigzag: deletions)
+        out.put(parts) { $1.encode(to: &$0) }
+        out.put(digest)
+    }
+
+    fileprivate init(from input: inout FieldReader) throws(FieldError) {
+        try self.init(
+            id: input.zigzag64(), nonce: input.integer(UInt64.self),
+            time: Timestamp(milliseconds: input.zigzag64()), deletions: input.zigzag64(),
+            parts: input.array(RestoreSchedule.Part.init(from:)), digest: input.uuid())
+    }
+}

@@ -1,0 +1,99 @@
+import HashTreeCollections
+import Vocabulary
+
+/// The rules for the topic configs of tiered storage (KIP-405, KIP-950).
+package enum TieringConfig {
+    package static let systemEnable: String = "remote.log.storage.system.enable"
+    package static let url: String = "remote.storage.url"
+    static let enable: String = "remote.storage.enable"
+    static let deleteOnDisable: String = "remote.log.delete.on.disable"
+
+    package static func isEnabled(for topic: String, in image: ClusterImage) -> Bool {
+        isEnabled(for: topic, image.config(.topic(topic)))
+    }
+
+    /// Group and queue positions are backed up unless the operator opts out. A restore aborts open transactions,
+    /// and needs no transaction state.
+    private static func isEnabled(for topic: String, _ values: Controller.Values) -> Bool {
+        if topic == TopicName.transactionState { return false }
+        return isOn(values[enable]) || TopicName.isInternal(topic) && !isOn(values[deleteOnDisable])
+    }
+
+    private static func isOn(_ value: String?) -> Bool {
+        value.map { ConfigDefinition.trimmed($0).lowercased() } == "true"
+    }
+
+    /// - Returns: the records that delete the remote data of a topic whose tiering is turned off.
+    @_optimize(none)
+    static func checkChange(
+        of topic: String, from old: Controller.Values, to new: Controller.Values, _ configs: EffectiveConfigs
+    ) throws(MetadataError) -> [MetadataRecord] {
+        if isOn(new[enable]), !isOn(old[enable]) {
+            try configs.image.require(.tieredStorage)
+            guard configs.hasRemoteStorage else {
+                throw MetadataError(
+                    .invalidConfig,
+                    "Tiered storage is disabled. Set \(systemEnable)=true and \(url) on every broker and controller."
+                )
+            }
+        }
+        let keys =
+            configs.image.topic(named: topic).map { topic in
+                (0..<topic.partitionCount).map { TopicIDPartition(topic: topic.id, partition: $0) }
+            } ?? []
+        let uploaded = keys.filter { configs.image.remote[$0]?.manifest != nil }
+        // Earlier releases accepted any combination, without effect.
+        guard configs.hasRemoteStorage || !uploaded.isEmpty else { return [] }
+        if isEnabled(for: topic, new) {
+            let settings = configs.topicDefaults().overridden(by: new)
+            if isOn(old[enable]), settings.cleanupCompact != configs.topicSettings(topic).cleanupCompact,
+                uploaded.first.flatMap({ configs.image.remote[$0]?.manifest?.isBackup })
+                    != settings.cleanupCompact
+            {
+                throw MetadataError(
+                    .invalidConfig, "Compaction cannot be turned on or off while \(enable) is true.")
+            }
+            if !settings.cleanupCompact { try checkRetention(settings) }
+            return []
+        }
+        guard isEnabled(for: topic, old) else { return [] }
+        guard isOn(new[deleteOnDisable]) else {
+            throw MetadataError(
+                .invalidConfig,
+                "Turning \(enable) off deletes the remote data, and needs \(deleteOnDisable)=true. To keep the data and stop uploading, set remote.log.copy.disable=true."
+            )
+        }
+        return uploaded.map { key in
+            var state = RemoteLogState(start: configs.image.remote[key]?.start ?? 0)
+            state.restoredEnd = configs.image.remote[key]?.restoredEnd ?? 0
+            return .remote(.log(key, state))
+        }
+    }
+
+    @_optimize(none)
+    private static func checkRetention(_ settings: TopicSettings) throws(MetadataError) {
+        for (name, local, total) in [
+            ("retention.ms", settings.localRetentionMs, settings.retentionMs),
+            ("retention.bytes", settings.localRetentionBytes, settings.retentionBytes),
+        ] where local != -2 && local != total {
+            if total >= 0, local == -1 || local > total {
+                throw MetadataError(
+                    .invalidConfig,
+                    "Invalid value \(local) for configuration local.\(name): it must not exceed \(name), which is \(total)."
+                )
+            }
+            if settings.isRemoteCopyDisabled {
+                throw MetadataError(
+                    .invalidConfig,
+                    "With remote.log.copy.disable=true, local.\(name) must be -2 or equal to \(name).")
+            }
+        }
+    }
+}
+
+extension EffectiveConfigs {
+    package var hasRemoteStorage: Bool {
+        isOn(TieringConfig.systemEnable) && text(TieringConfig.url)?.isEmpty == false
+            && image.metadataVersion >= .tieredStorage
+    }
+}

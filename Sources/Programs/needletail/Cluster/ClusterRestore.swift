@@ -1,0 +1,118 @@
+import ArgumentParser
+import Client
+import ClientRuntime
+import Messages
+import Metadata
+import Vocabulary
+
+struct ClusterRestore: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "restore", abstract: "Fill a new, empty cluster from the restore point in a bucket.",
+        discussion: """
+            Start all brokers with tiered storage first. They read the bucket with their own endpoint and \
+            credentials. After an interruption, run the command again.
+
+            The restored cluster deletes nothing of the original, which may keep running. Once that is gone \
+            permanently, --original-is-gone lets retention and deletions reach its objects.
+
+            Examples:
+              needletail cluster restore --from s3://events/prod --dry-run
+              needletail cluster restore --from s3://events/prod
+              needletail cluster restore --original-is-gone
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Option(help: ArgumentHelp("The original's remote.storage.url.", valueName: "url")) var from: String?
+    @Option(
+        help: ArgumentHelp("The cluster to restore, if several have written to that URL.", valueName: "id"))
+    var history: String?
+    @Flag(help: "Show what would return and what would not, and change nothing.") var dryRun: Bool = false
+    @Flag(help: "After a restore or a recovery, take over the original's objects. This cannot be undone.")
+    var originalIsGone: Bool = false
+    @Flag(help: "With --original-is-gone, continue although the original wrote a later restore point.")
+    var force: Bool = false
+    @Flag(help: "Print JSON.") var json: Bool = false
+
+    /// A restore of many partitions or znodes is one long request.
+    private static let timeoutMs: Int64 = 600_000
+    private static let neverRestored: [String] = [
+        "later writes", "open transactions (aborted) and transactional ids", "delegation tokens",
+        "ephemeral znodes", "per-broker and password configs",
+    ]
+
+    func validate() throws {
+        guard (from == nil) == originalIsGone else {
+            throw ValidationError("Give either --from or --original-is-gone.")
+        }
+        if force, !originalIsGone { throw ValidationError("--force requires --original-is-gone.") }
+        if let history, from == nil || UUID128(history) == nil {
+            throw ValidationError("--history takes an id of 22 characters, and requires --from.")
+        }
+    }
+
+    func run() throws {
+        var request = RestoreClusterRequest()
+        (request.url, request.history) = (from ?? "", history.flatMap { UUID128($0) } ?? .zero)
+        (request.validateOnly, request.originalIsGone, request.force) = (dryRun, originalIsGone, force)
+        _ = try asking { try AdminSession(connection).refresh() }
+        var patient = connection
+        if patient.requestTimeout == ConnectionOptions.defaultTimeoutMs {
+            patient.requestTimeout = Self.timeoutMs
+        }
+        let response = try asking { try AdminSession(patient).call(request, to: .any) }
+        guard response.errorCode == 0 else {
+            throw Failure.failed(
+                response.errorMessage
+                    ?? brokerProblem(
+                        .of(response.errorCode), nil, needs: "alter and cluster-action on the cluster"))
+        }
+        for warning in response.warnings { complain("warning: \(warning)") }
+        switch (originalIsGone, json) {
+        case (true, true): print(JSON.object([("ownsOriginal", .bool(!dryRun)), ("dryRun", .bool(dryRun))]))
+        case (true, false):
+            print(
+                "\(dryRun ? "would take" : "took") over the original's objects; those that this cluster does not use will be deleted"
+            )
+        case (false, true): print(asJSON(response))
+        case (false, false): printText(response)
+        }
+    }
+
+    private func printText(_ plan: RestoreClusterResponse) {
+        print(
+            "\(dryRun ? "would restore" : "restored") cluster \(plan.clusterId), history \(plan.history), as of \(utcText(milliseconds: plan.timestamp))"
+        )
+        let positions = [
+            TopicName.consumerOffsets: "group positions", TopicName.shareGroupState: "queue positions",
+        ]
+        let rows = plan.topics.map { topic in
+            [
+                topic.name, "\(topic.partitions)", "\(topic.replicationFactor)", sizeText(topic.remoteBytes),
+                topic.hasRecords ? positions[topic.name] ?? "records" : "NO RECORDS (not tiered)",
+            ]
+        }
+        if !rows.isEmpty { printTable([["topic", "partitions", "replicas", "size", "contents"]] + rows) }
+        print(
+            "\(count(Int(plan.users), "user")), \(count(Int(plan.acls), "ACL")), \(count(Int(plan.quotas), "quota")), \(count(Int(plan.znodes), "znode"))"
+        )
+        print("not restored: \(Self.neverRestored.joined(separator: "; "))")
+    }
+
+    private func asJSON(_ plan: RestoreClusterResponse) -> JSON {
+        let topics = plan.topics.map { topic -> JSON in
+            .object([
+                ("topic", .string(topic.name)), ("partitions", .int(Int64(topic.partitions))),
+                ("replicationFactor", .int(Int64(topic.replicationFactor))),
+                ("remoteBytes", .int(topic.remoteBytes)), ("hasRecords", .bool(topic.hasRecords)),
+            ])
+        }
+        return .object([
+            ("clusterId", .string(plan.clusterId)), ("history", .string("\(plan.history)")),
+            ("timestamp", .int(plan.timestamp)), ("dryRun", .bool(dryRun)),
+            ("topics", .array(topics)), ("users", .int(Int64(plan.users))), ("acls", .int(Int64(plan.acls))),
+            ("quotas", .int(Int64(plan.quotas))),
+            ("znodes", .int(plan.znodes)), ("notRestored", .strings(Self.neverRestored)),
+            ("warnings", .strings(plan.warnings)),
+        ])
+    }
+}

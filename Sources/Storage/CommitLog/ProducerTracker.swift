@@ -1,0 +1,51 @@
+package import Records
+package import Vocabulary
+
+/// The producer state after a sequence of batches that is not a local log.
+package struct ProducerTracker: Equatable, Sendable {
+    package private(set) var offset: Offset
+    private(set) var states: ProducerStates = ProducerStates()
+
+    package init(at offset: Offset) { self.offset = offset }
+
+    /// - Returns: the transaction that the batch aborts.
+    package mutating func append(_ batch: RawSpan, _ header: BatchHeader, now: Timestamp)
+        -> AbortedTransaction?
+    {
+        states.noteGap(from: offset.value, to: header)
+        offset = Offset(header.nextOffset)
+        guard header.producerID >= 0 else { return nil }
+        let marker = header.isControl ? TransactionMarker(batch, header) : nil
+        guard case .ended(let first, _)? = states.note(header, marker, now: now), marker?.isCommit == false
+        else { return nil }
+        return AbortedTransaction(producerID: header.producerID, firstOffset: Offset(first))
+    }
+
+    package mutating func skip(to end: Offset) { offset = max(offset, end) }
+
+    package mutating func expire(afterMs limit: Int64, now: Timestamp) {
+        _ = states.expire(now: now, limit: limit)
+    }
+
+    package var lastStableOffset: Offset { states.openTransactions.first.map { Offset($0) } ?? offset }
+
+    /// The producers with an open transaction, by id.
+    package var openTransactions: [ProducerSummary] {
+        states.summaries.filter { $0.currentTransactionStart >= 0 }.sorted { $0.producerID < $1.producerID }
+    }
+
+    package func encode(to out: inout FieldWriter) {
+        out.put(zigzag: offset.value)
+        out.put(data: ProducerSnapshot.encode(states))
+        for id in states.states.keys.sorted() { out.put(zigzag: states[id]!.touchedAt) }
+    }
+
+    package init(from input: inout FieldReader) throws(FieldError) {
+        offset = Offset(try input.zigzag64())
+        guard let decoded = ProducerSnapshot.decode(try input.data() ?? [], now: 0) else {
+            throw input.malformed("corrupt producer snapshot")
+        }
+        states = decoded
+        for id in decoded.states.keys.sorted() { states[id]!.touchedAt = try input.zigzag64() }
+    }
+}
