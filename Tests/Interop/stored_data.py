@@ -31,6 +31,7 @@ RECORDED_PORTS = range(11900, 11912)
 # The archives age, so nothing that the test expects may expire.
 NO_EXPIRY = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1}
 WITH_ACLS = {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
+CLOSING_LOGS = {"log.idle.close.min.replicas": 0, "log.flush.offset.checkpoint.interval.ms": 200}
 TIMESTAMP = 1_700_000_000_000
 
 
@@ -205,6 +206,12 @@ def demote_a_broker(cluster: Cluster) -> None:
     cluster.wait_ready()
 
 
+def wait_for_closed_logs(cluster: Cluster) -> None:
+    """Waits until each broker has recorded a closed log of the topic `records`."""
+    tables = [server.log_dirs[0] / "closed-logs" for server in cluster.servers]
+    eventually(lambda: all(table.exists() and b"records" in table.read_bytes() for table in tables), 90, 0.5)
+
+
 def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     """Fills the cluster, and returns the manifest."""
     configs = {"records": {"max.message.bytes": "500000"}, "trimmed": {}}
@@ -273,7 +280,8 @@ def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
 
 def write_archive(archive: Path, program: Path, brokers: int, basic: bool, level: int, clean: bool) -> None:
     with tempfile.TemporaryDirectory(prefix="needletail-stored-", dir="/tmp") as directory:
-        cluster = Cluster(Path(directory), brokers, NO_EXPIRY | {"log.cleaner.backoff.ms": 200})
+        properties = NO_EXPIRY | {"log.cleaner.backoff.ms": 200} | (CLOSING_LOGS if level >= 8 else {})
+        cluster = Cluster(Path(directory), brokers, properties)
         ports = iter(RECORDED_PORTS)
         cluster.change_ports(lambda: next(ports))
         for server in cluster.servers:
@@ -281,6 +289,8 @@ def write_archive(archive: Path, program: Path, brokers: int, basic: bool, level
         try:
             manifest = cluster.directory / "manifest.json"
             manifest.write_text(json.dumps(populate(cluster.start(), basic, level)))
+            if level >= 8:
+                wait_for_closed_logs(cluster)
             cluster.stop() if clean else cluster.crash()
         finally:
             cluster.close()

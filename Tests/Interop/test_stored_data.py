@@ -13,7 +13,17 @@ from administration import result
 from broker import eventually, needletail
 from cluster import LATEST_VERSION
 from share_workers import drain, share_consumer
-from stored_data import ARCHIVES, NO_EXPIRY, RECORDED_PORTS, WITH_ACLS, records_of, security_of, table_of, znodes_of
+from stored_data import (
+    ARCHIVES,
+    CLOSING_LOGS,
+    NO_EXPIRY,
+    RECORDED_PORTS,
+    WITH_ACLS,
+    records_of,
+    security_of,
+    table_of,
+    znodes_of,
+)
 
 STORED = sorted(ARCHIVES.glob("*.tar.xz"))
 
@@ -49,7 +59,7 @@ def check(cluster, manifest):
 
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
-    released |= {"07621c0"}
+    released |= {"07621c0", "2a81d94"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
@@ -65,7 +75,9 @@ def test_stored_data_dumps_without_a_problem(archive, tmp_path):
 def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cluster, archive):
     with tarfile.open(archive) as tar:
         manifest = json.load(tar.extractfile("manifest.json"))
-        cluster = new_cluster(manifest["brokers"], NO_EXPIRY | (WITH_ACLS if manifest.get("security") else {}))
+        has_closed_logs = any(name.endswith("/closed-logs") for name in tar.getnames())
+        properties = NO_EXPIRY | (WITH_ACLS if manifest.get("security") else {})
+        cluster = new_cluster(manifest["brokers"], properties | (CLOSING_LOGS if has_closed_logs else {}))
         tar.extractall(cluster.directory)
     cluster.formatted = True
     cluster.start().wait_in_sync()
