@@ -80,6 +80,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has corrupt batches that no replica could repair."
           description: "Locate the batches in its log, and skip them."
+      - alert: NeedletailRemoteDataLost
+        expr: increase(broker_remote_lost_reads_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found remote data missing or corrupt."
+          description: "Put back the object that its log names, or trim the topic past it."
   - name: needletail-warning
     rules:
       - alert: NeedletailNoTargets
@@ -213,6 +219,27 @@ groups:
         annotations:
           summary: "Tombstones cannot expire on {{ $labels.instance }}."
           description: "Start or remove the absent broker."
+      - alert: NeedletailRestorePointOld
+        expr: min by (cluster) (broker_restore_point_age_seconds / (broker_remote_upload_interval_seconds > 0)) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest restore point is older than twice the upload interval."
+          description: "Read the log of the broker with the lowest id."
+      - alert: NeedletailRemoteRequestsFailing
+        expr: rate(broker_remote_request_errors_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests from {{ $labels.instance }} to the object store keep failing."
+          description: "Run 'needletail config check FILE --probe-bucket' on it."
+      - alert: NeedletailPartitionsStuckRestoring
+        expr: broker_remote_restoring_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Partitions on {{ $labels.instance }} take no writes until they are downloaded."
+          description: "Check its download rate and the object store."
       - alert: NeedletailCertificateExpiring
         expr: broker_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -527,3 +527,67 @@ tests:
             exp_annotations:
               summary: "a1 is running out of file descriptors."
               description: "Raise its open file limit, or find the clients that leak connections."
+  - name: NeedletailRemoteDataLost fires, but not for an old loss
+    interval: 1m
+    input_series:
+      - {series: 'broker_remote_lost_reads_total{job="needletail", cluster="a", instance="a1"}', values: 0 0 0 1x10}
+      - {series: 'broker_remote_lost_reads_total{job="needletail", cluster="b", instance="b1"}', values: 3x13}
+    alert_rule_test:
+      - {alertname: NeedletailRemoteDataLost, eval_time: 2m, exp_alerts: []}
+      - alertname: NeedletailRemoteDataLost
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: needletail, cluster: a, instance: a1}
+            exp_annotations:
+              summary: "a1 found remote data missing or corrupt."
+              description: "Put back the object that its log names, or trim the topic past it."
+  - name: NeedletailRestorePointOld fires, but not for one stale broker or without tiered storage
+    interval: 1m
+    input_series:
+      - {series: 'broker_restore_point_age_seconds{job="needletail", cluster="a", instance="a1"}', values: 300+60x20}
+      - {series: 'broker_remote_upload_interval_seconds{job="needletail", cluster="a", instance="a1"}', values: 300x20}
+      - {series: 'broker_restore_point_age_seconds{job="needletail", cluster="a", instance="a2"}', values: 0x20}
+      - {series: 'broker_remote_upload_interval_seconds{job="needletail", cluster="a", instance="a2"}', values: 0x20}
+      - {series: 'broker_restore_point_age_seconds{job="needletail", cluster="b", instance="b1"}', values: 900x20}
+      - {series: 'broker_remote_upload_interval_seconds{job="needletail", cluster="b", instance="b1"}', values: 300x20}
+      - {series: 'broker_restore_point_age_seconds{job="needletail", cluster="b", instance="b2"}', values: 400x20}
+      - {series: 'broker_remote_upload_interval_seconds{job="needletail", cluster="b", instance="b2"}', values: 300x20}
+      - {series: 'broker_restore_point_age_seconds{job="needletail", cluster="c", instance="c1"}', values: 0x20}
+      - {series: 'broker_remote_upload_interval_seconds{job="needletail", cluster="c", instance="c1"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: NeedletailRestorePointOld, eval_time: 10m, exp_alerts: []}
+      - alertname: NeedletailRestorePointOld
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "The newest restore point is older than twice the upload interval."
+              description: "Read the log of the broker with the lowest id."
+  - name: NeedletailRemoteRequestsFailing fires, but not for a short outage
+    interval: 1m
+    input_series:
+      - {series: 'broker_remote_request_errors_total{job="needletail", cluster="a", instance="a1"}', values: 0+2x20}
+      - {series: 'broker_remote_request_errors_total{job="needletail", cluster="b", instance="b1"}', values: 0x9 9x10}
+    alert_rule_test:
+      - {alertname: NeedletailRemoteRequestsFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: NeedletailRemoteRequestsFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: needletail, cluster: a, instance: a1}
+            exp_annotations:
+              summary: "Requests from a1 to the object store keep failing."
+              description: "Run 'needletail config check FILE --probe-bucket' on it."
+  - name: NeedletailPartitionsStuckRestoring fires, but not for a short download
+    interval: 1m
+    input_series:
+      - {series: 'broker_remote_restoring_partitions{job="needletail", cluster="a", instance="a1"}', values: 2x20}
+      - {series: 'broker_remote_restoring_partitions{job="needletail", cluster="b", instance="b1"}', values: 5x5 0x15}
+    alert_rule_test:
+      - {alertname: NeedletailPartitionsStuckRestoring, eval_time: 14m, exp_alerts: []}
+      - alertname: NeedletailPartitionsStuckRestoring
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: needletail, cluster: a, instance: a1}
+            exp_annotations:
+              summary: "Partitions on a1 take no writes until they are downloaded."
+              description: "Check its download rate and the object store."

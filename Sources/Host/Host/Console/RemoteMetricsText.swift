@@ -23,10 +23,13 @@ enum RemoteMetricsText {
                 "remote_log_bytes", Double(values.remoteBytes),
                 "Uploaded bytes of the partitions that this broker leads."
             ),
-            ("remote_log_segments", Double(values.remoteSegments), "Their remote segments."),
+            (
+                "remote_log_segments", Double(values.remoteSegments),
+                "Remote segments of the partitions that this broker leads."
+            ),
             (
                 "remote_upload_lag_bytes", Double(values.lagBytes),
-                "Their committed bytes that are not uploaded yet."
+                "Committed bytes that this broker has yet to upload."
             ),
             (
                 "remote_restoring_partitions", Double(values.restoringPartitions),
