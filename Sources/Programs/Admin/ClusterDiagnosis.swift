@@ -25,6 +25,8 @@ package struct ClusterDiagnosis {
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
         package var topics: [String: ClusterView.Topic] = [:]
+        /// By topic, the partitions whose only replica is the leader but cannot use its log.
+        package var offlineSoleReplicas: [String: Set<Int>] = [:]
         /// `min.insync.replicas` of the topics that have under-replicated partitions.
         package var minInSync: [String: Int] = [:]
         /// The configured replication factor of each internal topic.
@@ -57,6 +59,7 @@ package struct ClusterDiagnosis {
     /// The nodes with a fault that has not ended.
     package private(set) var faultyNodes: [Int32] = []
     package private(set) var leaderless = 0
+    package private(set) var offlineSoleReplicas: Int = 0
     package private(set) var underMinISR = 0
     package private(set) var underReplicated = 0
 
@@ -78,6 +81,7 @@ package struct ClusterDiagnosis {
         checkQuorum()
         checkBrokers(assigned: Set(partitions.flatMap(\.state.replicas)))
         checkPartitions(partitions)
+        checkSoleReplicas(partitions)
         problems += TruncationFinding.findings(of: facts.unresolvedTails)
         checkInternalTopics()
         if facts.isQuorumOnly {
@@ -243,6 +247,17 @@ package struct ClusterDiagnosis {
             degraded.allSatisfy { $0.state.leader == .none }
                 ? needsLeader
                 : "Running replicas catch up by themselves; if they do not, check disks, network and throttles."
+        )
+    }
+
+    private mutating func checkSoleReplicas(_ partitions: [NamedPartition]) {
+        let offline = partitions.filter { facts.offlineSoleReplicas[$0.topic]?.contains($0.index) == true }
+        offlineSoleReplicas = offline.count
+        let brokers: String = Self.named(Set(offline.flatMap(\.state.replicas)))
+        add(
+            "offline_sole_replicas", offline, "offline, with no other replica",
+            "The log of \(brokers) has the storage error. If a segment is corrupt, locate the corruption with "
+                + "'needletail log dump PARTITION_DIRECTORY', and follow 'Recover a sole replica' in the manual."
         )
     }
 

@@ -10,7 +10,7 @@ struct ClusterStatus: ParsableCommand {
         commandName: "status", abstract: "Summarize the cluster and list each problem with its remedy.",
         discussion: """
             Exits with 1 if a broker is fenced or has a disk, network or clock fault, a voter does not \
-            respond, or a partition or the quorum has no leader. With --bootstrap-controller, it checks only the quorum.
+            respond, a partition is offline, or the quorum has no leader. With --bootstrap-controller, it checks only the quorum.
 
             Examples:
               needletail cluster status
@@ -28,6 +28,7 @@ struct ClusterStatus: ParsableCommand {
         let partitions = facts.topics.values.flatMap(\.partitions)
         let (fenced, silent) = (facts.fenced, diagnosis.silentVoters)
         let (leaderless, underReplicated) = (diagnosis.leaderless, diagnosis.underReplicated)
+        let offline: Int = diagnosis.offlineSoleReplicas
         // A controller listener describes neither brokers nor topics.
         let unchecked = facts.isQuorumOnly ? Self.brokerFields : []
         if json {
@@ -40,6 +41,7 @@ struct ClusterStatus: ParsableCommand {
                     ("topics", .int(Int64(facts.topics.count))), ("partitions", .int(Int64(partitions.count))),
                     ("leaderlessPartitions", .int(Int64(leaderless))), ("underReplicatedPartitions", .int(Int64(underReplicated))),
                     ("underMinIsrPartitions", .int(Int64(diagnosis.underMinISR))), ("metadataVersion", .int(Int64(facts.metadataVersion))),
+                    ("offlineSoleReplicas", .int(Int64(offline))),
                     ("faultyNodes", .ints(diagnosis.faultyNodes)), ("problems", objects(diagnosis.problems)), ("notes", objects(diagnosis.notes)),
             ]
             print(JSON.object(fields.map { ($0, unchecked.contains($0) ? .null : $1) }))
@@ -53,9 +55,11 @@ struct ClusterStatus: ParsableCommand {
             } else {
                 print("quorum      NO LEADER; metadata changes and partition leader elections are blocked")
             }
+            var outages: String = leaderless == 0 ? "" : ", \(leaderless) WITHOUT A LEADER"
+            if offline > 0 { outages += ", \(offline) OFFLINE" }
             let summary =
                 "partitions  \(partitions.count) in \(count(facts.topics.count, "topic"))"
-                    + (leaderless == 0 ? ", all with a leader" : ", \(leaderless) WITHOUT A LEADER")
+                    + (outages.isEmpty ? ", all with a leader" : outages)
                     + (underReplicated == 0 ? "" : ", \(underReplicated) under-replicated")
                     + (voters.isEmpty ? "; last known state before the quorum was lost" : "")
             if !facts.isQuorumOnly { print(summary) }
@@ -68,12 +72,12 @@ struct ClusterStatus: ParsableCommand {
                 print("  remedy    \(note.remedy)")
             }
         }
-        if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || voters.isEmpty || !diagnosis.faultyNodes.isEmpty { throw ExitCode.failure }
+        if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || offline > 0 || voters.isEmpty || !diagnosis.faultyNodes.isEmpty { throw ExitCode.failure }
     }
 
     private static let brokerFields = [
         "brokers", "fencedBrokers", "topics", "partitions", "leaderlessPartitions", "underReplicatedPartitions",
-        "underMinIsrPartitions",
+        "underMinIsrPartitions", "offlineSoleReplicas",
     ]
 
     private func objects(_ findings: [ClusterDiagnosis.Finding]) -> JSON {

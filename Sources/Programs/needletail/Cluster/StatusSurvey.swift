@@ -76,6 +76,11 @@ struct StatusSurvey {
             try readInternalFactors(from: id)
         }
         try readDirectories(of: responding)
+        let offline: Set<TopicPartition> = try OffsetLookup(session).offlineSoleReplicas(
+            of: facts.topics.keys.sorted(), unreachable: Set(facts.unreachable.keys))
+        for place in offline {
+            facts.offlineSoleReplicas[place.topic, default: []].insert(Int(place.partition))
+        }
     }
 
     private mutating func readMinInSync() throws {

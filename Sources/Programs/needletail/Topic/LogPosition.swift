@@ -37,6 +37,7 @@ struct LocatedPosition {
 
 /// Looks up partitions and their offsets.
 struct OffsetLookup {
+    private static let probeMs: Int64 = 1500
     private let session: AdminSession
 
     init(_ session: AdminSession) { self.session = session }
@@ -99,6 +100,34 @@ struct OffsetLookup {
             }
         }
         return results
+    }
+
+    /// The partitions whose only replica cannot use its log. Metadata still names that replica as the leader.
+    /// - Parameter unreachable: brokers to skip.
+    func offlineSoleReplicas(of topics: [String], unreachable: Set<Int32> = []) throws -> Set<TopicPartition>
+    {
+        let view: ClusterView = session.view
+        var byLeader: [BrokerID: [TopicPartition]] = [:]
+        for name in topics {
+            for (index, partition) in (view.topics[name]?.partitions ?? []).enumerated()
+            where partition.replicas == [partition.leader.value] {
+                byLeader[partition.leader, default: []].append(
+                    TopicPartition(topic: name, partition: Int32(index)))
+            }
+        }
+        var offline: Set<TopicPartition> = []
+        for (leader, led) in byLeader.sorted(by: { $0.key < $1.key })
+        where !unreachable.contains(leader.value) {
+            let results = try session.callEach(
+                Self.request(at: -2, led), to: [.broker(leader)], withinMs: Self.probeMs)
+            guard case .success(let response) = results[0] else { continue }
+            for topic in response.topics {
+                for part in topic.partitions where ErrorCode.of(part.errorCode) == .kafkaStorageError {
+                    offline.insert(TopicPartition(topic: topic.name, partition: part.partitionIndex))
+                }
+            }
+        }
+        return offline
     }
 
     private func requiredOffsets(at timestamp: Int64, _ places: [TopicPartition]) throws -> [TopicPartition:
