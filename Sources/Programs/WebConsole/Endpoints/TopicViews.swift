@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import HashTreeCollections
 import Loops
 import Messages
 import Metadata
@@ -60,6 +61,8 @@ struct TopicViews {
                     "leaderEpoch": .of(partition.leaderEpoch), "replicas": .of(partition.replicaNodes),
                     "isr": .of(partition.isrNodes), "offlineReplicas": .of(partition.offlineReplicas),
                     "underMinIsr": .bool(isUnderMinISR(partition, of: topic)),
+                    "remoteBytes": .of(details.tiered[place]?.remoteBytes),
+                    "uploadLagBytes": .of(details.tiered[place]?.uploadLagBytes),
                 ]))
         }
     }
@@ -71,16 +74,30 @@ struct TopicViews {
             && partition.isrNodes.count < call.minInSyncReplicas(of: topic.name ?? "")
     }
 
+    /// `tiered` has the leader's replica of each tiered partition.
     private func details(of places: [TopicPartition]) throws -> (
-        starts: PartitionQueries.Offsets, ends: PartitionQueries.Offsets, sizes: [TopicPartition: Int64]
+        starts: PartitionQueries.Offsets, ends: PartitionQueries.Offsets, sizes: [TopicPartition: Int64],
+        tiered: [TopicPartition: PartitionQueries.Replica]
     ) {
         let starts = try queries.offsets(of: places, at: PartitionQueries.earliest)
         let ends = try queries.offsets(of: places.filter { starts[$0] != nil }, at: PartitionQueries.latest)
-        return (starts, ends, try queries.sizes(of: places).compactMapValues { $0.values.max() })
+        let image = call.image
+        var sizes: [TopicPartition: Int64] = [:]
+        var tiered: [TopicPartition: PartitionQueries.Replica] = [:]
+        for (place, replicas) in try queries.replicas(of: places) {
+            if let id = image.topicIDs[place.topic.exact],
+                let leader = image.partition(id, place.partition)?.leader,
+                let replica = replicas[leader], replica.remoteBytes >= 0
+            {
+                tiered[place] = replica
+            }
+            sizes[place] = tiered[place]?.partitionSize ?? replicas.values.map(\.partitionSize).max()
+        }
+        return (starts, ends, sizes, tiered)
     }
 
     private func summaries(of topics: [PartitionQueries.Topic]) throws -> [JSON] {
-        let (starts, ends, sizes) = try details(of: topics.flatMap(\.places))
+        let (starts, ends, sizes, tiered) = try details(of: topics.flatMap(\.places))
         let policies = try cleanupPolicies(of: topics.compactMap(\.name))
         return topics.map { topic in
             let places = topic.places
@@ -104,6 +121,8 @@ struct TopicViews {
                     "id": .string(topic.topicId.description),
                     "replicationFactor": .of(topic.partitions.map(\.replicaNodes.count).min() ?? 0),
                     "underMinIsrPartitions": .of(topic.partitions.count { isUnderMinISR($0, of: topic) }),
+                    "remoteBytes": total { tiered[$0]?.remoteBytes },
+                    "uploadLagBytes": total { tiered[$0]?.uploadLagBytes },
                 ]))
         }
     }

@@ -9,6 +9,7 @@ import Vocabulary
 struct PartitionQueries {
     typealias Topic = MetadataResponse.MetadataResponseTopic
     typealias Offsets = [TopicPartition: ListOffsetsResponse.ListOffsetsPartitionResponse]
+    typealias Replica = DescribeLogDirsResponse.DescribeLogDirsPartition
 
     static let latest: Int64 = -1
     static let earliest: Int64 = -2
@@ -110,6 +111,13 @@ struct PartitionQueries {
     func sizes(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs) throws
         -> [TopicPartition: [BrokerID: Int64]]
     {
+        try replicas(of: places, timeoutMs: timeoutMs).mapValues { $0.mapValues(\.partitionSize) }
+    }
+
+    /// Like `sizes`, with the remote bytes and the upload lag.
+    func replicas(of places: [TopicPartition]?, timeoutMs: Int64 = KafkaSession.detailTimeoutMs) throws
+        -> [TopicPartition: [BrokerID: Replica]]
+    {
         guard places?.isEmpty != true, call.allows(Access(.describe, .cluster)) else { return [:] }
         var request = DescribeLogDirsRequest()
         request.topics = places.map { places in
@@ -119,17 +127,16 @@ struct PartitionQueries {
                 return topic
             }
         }
-        var sizes: [TopicPartition: [BrokerID: Int64]] = [:]
+        var found: [TopicPartition: [BrokerID: Replica]] = [:]
         for (broker, response) in try call.kafka.callEach(request, on: runningBrokers, timeoutMs: timeoutMs) {
             for topic in response.results.flatMap(\.topics) {
                 for partition in topic.partitions where !partition.isFutureKey {
-                    sizes[
-                        TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: [:]][
-                            broker] = partition.partitionSize
+                    let place = TopicPartition(topic: topic.name, partition: partition.partitionIndex)
+                    found[place, default: [:]][broker] = partition
                 }
             }
         }
-        return sizes
+        return found
     }
 
     /// A request for one broker's state and traffic, which needs DESCRIBE on the cluster.

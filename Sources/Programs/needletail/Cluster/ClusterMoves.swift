@@ -195,6 +195,8 @@ extension AdminSession {
 struct ClusterSurvey {
     let brokers: [DescribeClusterResponse.DescribeClusterBroker]
     let partitions: [BalancePlan.Partition]
+    /// The topics with uploaded records.
+    let tiered: Set<String>
     private let cordoned: Set<Int32>
 
     init(_ session: AdminSession) throws {
@@ -202,6 +204,7 @@ struct ClusterSurvey {
         brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
         var sizes: [TopicPartition: Int64] = [:]
         var cordoned: Set<Int32> = []
+        var tiered: Set<String> = []
         for broker in brokers where !broker.isFenced {
             var request = DescribeLogDirsRequest()
             request.topics = nil
@@ -210,10 +213,12 @@ struct ClusterSurvey {
             for topic in answer.results.flatMap(\.topics) {
                 for partition in topic.partitions where !partition.isFutureKey {
                     sizes[TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: 0].raise(to: partition.partitionSize)
+                    if partition.remoteBytes > 0, !TopicName.isInternal(topic.name) { tiered.insert(topic.name) }
                 }
             }
         }
         self.cordoned = cordoned
+        self.tiered = tiered
         // What is on its way counts as there.
         var leaving: [TopicPartition: [Int32]] = [:]
         for topic in try asking({ try session.call(AdminRequests.listReassignments()) }).topics {

@@ -25,6 +25,9 @@ struct MoveRun {
 
     func carryOut(_ moves: [BalancePlan.Move]) throws {
         let bytes = moves.reduce(0) { $0 + $1.bytes }
+        if moves.contains(where: { $0.bytes > 0 && cluster.tiered.contains($0.name.topic) }) {
+            complain("note: sizes are upper limits; a new replica of a tiered topic without compaction copies only what is not uploaded")
+        }
         if options.dryRun {
             for move in moves {
                 print("\(move.name.topic)-\(move.name.partition) to \(move.replicas.map { "\($0)" }.joined(separator: ",")), \(sizeText(move.bytes))")

@@ -37,6 +37,11 @@ struct RetentionChange {
                 "warning: compaction deletes the records of \(topic) that have no key, and all but the latest of each key"
             )
         }
+        if before.isTiered, !after.isTiered, !before.compacts {
+            complain(
+                "warning: turning tiering off deletes the records of \(topic) that are only in remote storage"
+            )
+        }
         if after.bytes < before.bytes {
             for backlog in unread.backlogs() {
                 complain("warning: above retention.bytes=\(after.bytes), \(topic) can lose \(backlog)")

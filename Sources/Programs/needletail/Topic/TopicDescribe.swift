@@ -9,7 +9,8 @@ struct TopicDescribe: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "describe", abstract: "Show partitions, leaders, offsets and configuration of topics.",
         discussion: """
-            Topic configs with default values are shown only with --all-configs.
+            Topic configs with default values are shown only with --all-configs. With describe on the cluster, \
+            a tiered topic also shows its local, remote and not yet uploaded bytes.
 
             Examples:
               needletail topic describe orders
@@ -22,7 +23,7 @@ struct TopicDescribe: ParsableCommand {
     @Flag(help: "Include topic configs with default values.") var allConfigs = false
     @Flag(help: "Print one line of JSON per topic.") var json = false
     @Flag(help: "Show only partitions with replicas outside the ISR.") var underReplicated = false
-    @Flag(help: "Show only partitions without a leader.") var unavailable = false
+    @Flag(help: "Show only partitions without a leader, or whose only replica is offline.") var unavailable = false
 
     func run() throws {
         let session = try AdminSession(connection)
@@ -39,23 +40,36 @@ struct TopicDescribe: ParsableCommand {
                 complain("error: \(topicProblem(name, error, nil))")
             }
         }
-        let (starts, ends) = offsets(session, view, known)
+        let offline: Set<TopicPartition> = try OffsetLookup(session).offlineSoleReplicas(of: unavailable ? known : [])
+        let shown: [[TopicPartition]] = known.map { shownPartitions(of: $0, view.topics[$0]!, offline: offline) }
+        let (starts, ends) = offsets(session, Array(shown.joined()))
         let configs = try configs(session, known)
-        for name in known {
+        let tiered: Set<String> = Set(known.filter { isTiered(configs[$0] ?? []) })
+        // Only the leaders that have just responded are asked.
+        let sizes = try TieredSizes(of: starts.keys.filter { tiered.contains($0.topic) }, session)
+        for (name, places) in zip(known, shown) {
             let topic = view.topics[name]!
-            if underReplicated || unavailable, !topic.partitions.contains(where: isShown) { continue }
+            if underReplicated || unavailable, places.isEmpty { continue }
             if json {
-                print(asJSON(name, topic, starts, ends, configs[name] ?? []))
+                print(asJSON(name, topic, places, starts, ends, configs[name] ?? [], sizes))
             } else {
-                printText(name, topic, starts, ends, configs[name] ?? [])
+                printText(name, topic, places, starts, ends, configs[name] ?? [], sizes)
             }
         }
         if failed { throw ExitCode.failure }
     }
 
-    private func isShown(_ partition: ClusterView.Partition) -> Bool {
-        if unavailable, partition.leader != .none { return false }
-        return !underReplicated || partition.isr.count < partition.replicas.count
+    private func shownPartitions(of name: String, _ topic: ClusterView.Topic, offline: Set<TopicPartition>) -> [TopicPartition] {
+        topic.partitions.enumerated().compactMap { index, partition -> TopicPartition? in
+            let place = TopicPartition(topic: name, partition: Int32(index))
+            if unavailable, partition.leader != .none, !offline.contains(place) { return nil }
+            if underReplicated, partition.isr.count >= partition.replicas.count { return nil }
+            return place
+        }
+    }
+
+    private func isTiered(_ configs: [Config]) -> Bool {
+        configs.contains { $0.name == "remote.storage.enable" && $0.value?.trimmingBlanks.lowercased() == "true" }
     }
 
     private typealias Config = DescribeConfigsResponse.DescribeConfigsResourceResult
@@ -77,11 +91,8 @@ struct TopicDescribe: ParsableCommand {
 
     /// A partition whose offsets are unavailable has no entries, and there is one warning per cause.
     private func offsets(
-        _ session: AdminSession, _ view: ClusterView, _ names: [String]
+        _ session: AdminSession, _ places: [TopicPartition]
     ) -> (starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]) {
-        let places = names.flatMap { name in
-            view.topics[name]!.partitions.enumerated().filter { isShown($0.element) }.map { TopicPartition(topic: name, partition: Int32($0.offset)) }
-        }
         let lookup = OffsetLookup(session)
         let (starts, ends) = (lookup.offsets(at: -2, places), lookup.offsets(at: -1, places))
         var missing: [String: [TopicPartition]] = [:]
@@ -96,39 +107,42 @@ struct TopicDescribe: ParsableCommand {
     }
 
     private func printText(
-        _ name: String, _ topic: ClusterView.Topic, _ starts: [TopicPartition: Int64],
-        _ ends: [TopicPartition: Int64], _ configs: [Config]
+        _ name: String, _ topic: ClusterView.Topic, _ places: [TopicPartition], _ starts: [TopicPartition: Int64],
+        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes
     ) {
         let id = topic.id == .zero ? "" : "  id \(topic.id)"
         print("\(name)\(id)  \(count(topic.partitions.count, "partition"))")
         for config in configs { print("  \(config.name)=\(config.value ?? "(hidden)")") }
         var rows = [["partition", "leader", "epoch", "replicas", "isr", "start", "end"]]
-        for (index, partition) in topic.partitions.enumerated() where isShown(partition) {
-            let place = TopicPartition(topic: name, partition: Int32(index))
-            rows.append([
-                "\(index)", partition.leader == .none ? "none" : "\(partition.leader)",
+        if sizes.includes(name) { rows[0] += TieredSizes.columns }
+        for place in places {
+            let partition = topic.partitions[Int(place.partition)]
+            let cells: [String] = [
+                "\(place.partition)", partition.leader == .none ? "none" : "\(partition.leader)",
                 "\(partition.leaderEpoch)",
                 partition.replicas.map(String.init).joined(separator: ","),
                 partition.isr.map(String.init).joined(separator: ","),
                 starts[place].map(String.init) ?? "-", ends[place].map(String.init) ?? "-",
-            ])
+            ]
+            rows.append(cells + sizes.cells(of: place))
         }
         printTable(rows, indent: 2)
     }
 
     private func asJSON(
-        _ name: String, _ topic: ClusterView.Topic, _ starts: [TopicPartition: Int64],
-        _ ends: [TopicPartition: Int64], _ configs: [Config]
+        _ name: String, _ topic: ClusterView.Topic, _ places: [TopicPartition], _ starts: [TopicPartition: Int64],
+        _ ends: [TopicPartition: Int64], _ configs: [Config], _ sizes: TieredSizes
     ) -> JSON {
-        let partitions = topic.partitions.enumerated().filter { isShown($0.element) }.map { index, partition in
-            let place = TopicPartition(topic: name, partition: Int32(index))
-            return JSON.object([
-                ("partition", .int(Int64(index))), ("leader", .int(Int64(partition.leader.value))),
+        let partitions = places.map { place -> JSON in
+            let partition = topic.partitions[Int(place.partition)]
+            let fields: [(String, JSON)] = [
+                ("partition", .int(Int64(place.partition))), ("leader", .int(Int64(partition.leader.value))),
                 ("leaderEpoch", .int(Int64(partition.leaderEpoch.value))),
                 ("replicas", .ints(partition.replicas)),
                 ("isr", .ints(partition.isr)), ("start", starts[place].map(JSON.int) ?? .null),
                 ("end", ends[place].map(JSON.int) ?? .null),
-            ])
+            ]
+            return JSON.object(fields + sizes.fields(of: place))
         }
         return .object([
             ("topic", .string(name)), ("id", .string("\(topic.id)")), ("internal", .bool(topic.isInternal)),

@@ -8,6 +8,7 @@ struct TopicRetention {
 
     static let names: Set<String> = [
         "cleanup.policy", "retention.ms", "retention.bytes", "share.retention.max.ms",
+        "remote.storage.enable",
     ]
 
     /// Nil if the user may not read the topic's configs, or the cluster does not respond soon.
@@ -24,6 +25,7 @@ struct TopicRetention {
     mutating func set(_ name: String, to value: String) { configs[name] = value }
 
     var compacts: Bool { configs["cleanup.policy"]?.contains("compact") == true }
+    var isTiered: Bool { configs["remote.storage.enable"]?.trimmingBlanks.lowercased() == "true" }
     var keepsProducerTimestamps: Bool { configs["message.timestamp.type"] != "LogAppendTime" }
     var bytes: Int64 { limit("retention.bytes") }
     var ageMs: Int64 { limit("retention.ms") }

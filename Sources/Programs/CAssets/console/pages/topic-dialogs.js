@@ -82,6 +82,8 @@ export function editConfigDialog(topic, property) {
     field("Value", input(form, "value", { class: "mono", disabled: form.usesDefault }), readableValue(property, form.value)),
     config.source === "topic"
       && h("label.check", null, h("input", { type: "checkbox", checked: form.usesDefault, onchange }), "Restore the default"),
+    property === "remote.storage.enable" && config.value === "true"
+      && notice("warning", "Turning tiering off permanently deletes the records that are only in remote storage."),
     DELETING_PROPERTIES.includes(property)
       && notice("warning", "This applies to existing records too. Those that the new value does not retain are deleted permanently."));
 }

@@ -32,13 +32,24 @@ function leaderLink(leader, cluster) {
   return [h("a", { href: href(["brokers", leader]) }, `Broker ${leader}`), isUnreachable && [" ", badge("Unreachable", "danger")]];
 }
 
+/**
+ * @param {any[]} rows topics or partitions
+ * @returns {[string, (row: any) => string, string][]}
+ */
+function sizeColumns(rows) {
+  const fields = rows.some((row) => typeof row.remoteBytes === "number")
+    ? [["Local size", "sizeBytes"], ["Remote size", "remoteBytes"], ["Upload lag", "uploadLagBytes"]]
+    : [["Size", "sizeBytes"]];
+  return fields.map(([label, field]) => [label, (row) => bytes(row[field]), "number"]);
+}
+
 function partitionList(topic, cluster) {
   const link = ({ partition }) =>
     isRestricted() ? partition : h("a", { href: href(["topics", topic, "records"], { partition }), title: "Show the records" }, partition);
   return pagedList({
     label: "Partitions",
     url: topicUrl(topic, "/partitions"),
-    columns: [
+    columns: ({ items }) => [
       ["Partition", link],
       ["Leader", ({ leader }) => leaderLink(leader, cluster), "nowrap"],
       ["Replicas", replicaChips],
@@ -46,7 +57,7 @@ function partitionList(topic, cluster) {
       ["Leader epoch", (row) => count(row.leaderEpoch), "number"],
       ["Start offset", (row) => count(row.startOffset), "number"],
       ["End offset", (row) => count(row.endOffset), "number"],
-      ["Size", (row) => bytes(row.sizeBytes), "number"],
+      ...sizeColumns(items),
     ],
     key: (row) => row.partition,
     empty: ["No partitions", "The topic is being created or deleted."],
@@ -103,7 +114,7 @@ export function topicPage(topicName, cluster) {
     staleNotice(resource),
     stats([
       { label: "Records", value: count(topic.records), note: topic.cleanupPolicy?.includes("compact") && "before compaction" },
-      { label: "Size", value: bytes(topic.sizeBytes) },
+      ...sizeColumns([topic]).map(([label, size]) => ({ label, value: size(topic) })),
       { label: "Partitions", value: count(topic.partitions) },
       { label: "Replication factor", value: count(topic.replicationFactor) },
       { label: "Cleanup policy", value: name(topic.cleanupPolicy) },

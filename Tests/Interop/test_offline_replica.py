@@ -1,0 +1,56 @@
+"""A partition whose only replica ends inside a batch is reported, and recovers as the manual says."""
+
+import json
+import os
+import re
+
+import pytest
+
+from broker import eventually, needletail
+from cluster import metric
+from stored_data import CLOSING_LOGS
+from wire import FETCH, Connection, fetch_body
+
+
+@pytest.fixture(params=["at a start", "when a closed log opens"])
+def cluster(request, new_cluster):
+    cluster = new_cluster(1, CLOSING_LOGS | {"replica.high.watermark.checkpoint.interval.ms": 50}).start()
+    (server,) = cluster.servers
+    cluster.create("t", [[1], [1]])
+    for value in (b"kept", b"lost"):
+        cluster.write("t", {0: [value], 1: [value]})
+    eventually(lambda: metric(server, "broker_logs_closed") == 2, timeout=60, what="closed logs")
+    assert "all with a leader" in cluster.tool("cluster", "status")
+    assert cluster.tool("topic", "describe", "--unavailable") == ""
+    assert metric(server, "broker_logs_closed") == 2
+    (segment,) = server.partition_directory("t", 0).glob("*.log")
+    if request.param == "at a start":
+        cluster.stop()
+    os.truncate(segment, segment.stat().st_size - 5)
+    if request.param == "at a start":
+        cluster.start()
+    with Connection(server.address) as connection:
+        connection.ask(FETCH, 4, fetch_body("t", wait_ms=0))
+    eventually(lambda: "KAFKA_STORAGE_ERROR" in cluster.tool("topic", "describe"), what="an offline replica")
+    return cluster
+
+
+def test_status_and_describe_report_it(cluster):
+    text = cluster.tool("cluster", "status", code=1)
+    assert "1 OFFLINE" in text and "t-0." in text and "all with a leader" not in text
+    status = json.loads(cluster.tool("cluster", "status", "--json", code=1))
+    assert status["offlineSoleReplicas"] == 1
+    assert [problem["code"] for problem in status["problems"]] == ["offline_sole_replicas"]
+    line, warning = cluster.tool("topic", "describe", "--unavailable", "--json").splitlines()
+    assert [row["partition"] for row in json.loads(line)["partitions"]] == [0]
+    assert "KAFKA_STORAGE_ERROR" in warning
+
+
+def test_truncating_the_partial_batch_recovers_it(cluster):
+    cluster.stop()
+    dump = needletail("log", "dump", cluster.servers[0].partition_directory("t", 0)).stdout
+    segment, position = re.search(r"PROBLEM (.*\.log): at position (\d+)", dump).groups()
+    os.truncate(segment, int(position))
+    cluster.start().write("t", {0: [b"new"]})
+    assert cluster.values("t")[0] == [b"kept", b"new"]
+    assert "all with a leader" in cluster.tool("cluster", "status")
