@@ -208,6 +208,7 @@ final class LoopHarness {
         case .post(.quorum(let message)): invariantFailed("there is no quorum loop here for \(message)")
         case .sync(let request): holdsSyncs ? heldSyncs.append(request) : carryOut(request)
         case .writeBack: break
+        case .object(_, let mail): carryOut(.post(mail(.failure(.noStore))))
         case .work(let request): holdsWork ? heldWork.append(request) : carryOut(request)
         case .log(let line): lines.append(line)
         case .dial(let dial): dials.append(dial)

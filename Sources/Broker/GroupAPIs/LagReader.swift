@@ -5,7 +5,7 @@ import Messages
 import Metadata
 import Partitions
 import Records
-import RemoteLog
+
 import Requests
 import Vocabulary
 
@@ -49,6 +49,7 @@ final class LagReader {
     private static let earliest: Int64 = -2
 
     private let loop: LoopEnvironment
+    private lazy var remoteTimes: RemoteRecordTimes = RemoteRecordTimes(io: loop.remote)
     private let peers: PeerConnections
 
     init(loop: LoopEnvironment, peers: PeerConnections) {
@@ -142,7 +143,8 @@ final class LagReader {
             (previous, fetchIndex) = (record.partition, record.partition == previous ? fetchIndex + 1 : 0)
             if let (partition, reader) = local(record.partition) {
                 if record.offset < reader.startOffset {
-                    gathering.found[record] = remoteTime(at: record.offset, TieredReader(partition, reader))
+                    gathering.found[record] = remoteTimes.time(
+                        of: record, in: TieredReader(partition, reader))
                 } else {
                     reads.append((record, reader))
                 }
@@ -162,16 +164,6 @@ final class LagReader {
             gathering.found.merge(work.found) { $1 }
             gathering.end()
         }
-    }
-
-    /// Does not wait for the bucket: a later round finds the batch in the cache.
-    private func remoteTime(at offset: Offset, _ reader: TieredReader) -> Timestamp? {
-        let read = { (objects: RemoteObjects) throws(RemoteError) in
-            try reader.remote(at: offset, objects)?.batches(from: offset, maxBytes: 1).bytes ?? []
-        }
-        if let bytes = try? read(loop.remote.makeObjects()) { return firstTime(in: bytes) }
-        loop.remote.run(read) { _ in }
-        return nil
     }
 
     private func fetch(
@@ -224,7 +216,7 @@ private final class LocalTimeReads: Work, @unchecked Sendable {
 }
 
 /// The batch's first timestamp is at most a few milliseconds before that of a record in it.
-private func firstTime(in batches: [UInt8]) -> Timestamp? {
+func firstTime(in batches: [UInt8]) -> Timestamp? {
     guard let header = try? BatchHeader(batches.span.bytes, at: 0) else { return nil }
     let hasBaseTimestamp = header.timestampType == .createTime && !header.hasDeleteHorizon
     return Timestamp(milliseconds: max(0, hasBaseTimestamp ? header.baseTimestamp : header.maxTimestamp))

@@ -31,7 +31,7 @@ package struct PartitionStorage {
     package var isCompacted: Bool { (try? partition.withLog { log, _ in log.config.cleanupCompact }) == true }
 
     package func producers() throws(Failure) -> [ProducerSummary] {
-        if ifClosed({ log, _ in log.summary.endOffset }) == 0 { return [] }
+        if ifClosed({ log, _ in log.summary.hasProducers }) == false { return [] }
         return try partition.withLog { log, _ in log.producers }
     }
 

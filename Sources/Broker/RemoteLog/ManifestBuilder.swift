@@ -28,6 +28,8 @@ package struct ManifestBuilder {
     private var stable: ProducerTracker
     private var candidate: ProducerTracker?
     private var objects: [Object] = []
+    private var newestTime: Int64 = -1
+    private var disorderMs: Int64 = 0
 
     // The segment in progress.
     private var bytes: [UInt8] = []
@@ -49,6 +51,7 @@ package struct ManifestBuilder {
         let states = try previous.producers()
         (stable, candidate, producers) = (states[0], states.dropFirst().first, states[states.count - 1])
         first = (pointer.firstEnd, pointer.firstBytes, pointer.firstTime)
+        (newestTime, disorderMs) = (pointer.newestTime, pointer.disorderMs)
         guard start >= pointer.firstEnd else { return }
         manifest.pages.removeAll { $0.end <= start }
         manifest.segments.removeAll { $0.end <= start }
@@ -95,6 +98,8 @@ package struct ManifestBuilder {
                 aborted.append((transaction, Offset(header.baseOffset)))
             }
             if header.recordCount > 0 { maxTimestamp = max(maxTimestamp, header.maxTimestamp) }
+            newestTime = max(newestTime, maxTimestamp)
+            if header.maxTimestamp >= 0 { disorderMs = max(disorderMs, newestTime - header.maxTimestamp) }
             position += header.sizeInBytes
         }
         blocks.append(
@@ -109,6 +114,13 @@ package struct ManifestBuilder {
 
     /// Records that the offsets up to `offset` cannot be read.
     package mutating func markLost(upTo offset: Offset) {
+        // Their outcome is lost, and a reader of committed records must not see them.
+        aborted = producers.openTransactions.map {
+            (
+                AbortedTransaction(producerID: $0.producerID, firstOffset: $0.currentTransactionStart),
+                offset + -1
+            )
+        }
         producers = ProducerTracker(at: offset)
         addSegment()
     }
@@ -121,7 +133,8 @@ package struct ManifestBuilder {
             end, producers.lastStableOffset, Int64(bytes.count)
         )
         segment.maxTimestamp = blocks.map(\.maxTimestamp).max() ?? -1
-        segment.time = segment.maxTimestamp >= 0 ? segment.maxTimestamp : now.milliseconds
+        segment.time =
+            segment.maxTimestamp >= 0 ? segment.maxTimestamp : blocks.isEmpty ? 0 : now.milliseconds
         segment.blocks = exchange(&blocks, with: [])
         if !bytes.isEmpty { add(exchange(&bytes, with: []), segment.name, .log) }
         if let offset = aborted.map(\.transaction.firstOffset).min() {
@@ -167,6 +180,7 @@ package struct ManifestBuilder {
             total.byteCount, total.segmentCount, total.time
         )
         (pointer.firstEnd, pointer.firstBytes, pointer.firstTime) = first ?? (end, 0, 0)
+        pointer.disorderMs = disorderMs
         pointer.openTransactions = Int64(producers.openTransactions.count)
         var state = RemoteLogState(start: start, manifest: pointer)
         state.startEpoch = manifest.epochs.first?.epoch ?? .unknown

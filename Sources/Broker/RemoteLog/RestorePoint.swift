@@ -7,14 +7,18 @@ package import Vocabulary
 /// Everything that a new cluster needs, apart from the partitions' objects.
 package struct RestorePoint: Sendable {
     /// The configs whose defaults, if the new cluster's differ, would delete restored records.
-    package static let pinnedDefaults: [String] = [
+    private static let pinnedDefaults: [String] = [
         "cleanup.policy", "retention.bytes", "retention.ms", "delete.retention.ms", "min.compaction.lag.ms",
     ]
 
+    /// Stands in for the end of an offline partition, so that no group is ahead of its empty log.
+    package static let unknownEnd: Int64 = 1 << 44
+
     package let clusterID: String
+    /// The new cluster needs at least this `metadata.version`.
+    package let metadataVersion: Int16
     package var time: Timestamp = 0
-    /// The values of `pinnedDefaults`.
-    package let defaults: [String]
+    package let defaults: [(name: String, value: String)]
     /// A metadata snapshot without brokers, tokens and passwords. Its remote logs are as the new cluster begins.
     package var records: [MetadataRecord] = []
     package var zxid: Int64 = 0
@@ -24,7 +28,8 @@ package struct RestorePoint: Sendable {
     /// Without logs and znodes.
     package init(_ configs: EffectiveConfigs) {
         clusterID = configs.image.clusterID ?? ""
-        defaults = Self.pinnedDefaults.map { configs.topic("", $0).value ?? "" }
+        defaults = Self.pinnedDefaults.map { ($0, configs.topic("", $0).value ?? "") }
+        metadataVersion = configs.image.metadataVersion.rawValue
         records = configs.image.snapshotRecords.compactMap { record in
             switch record {
             case .topicCreated, .producerIDsAllocated, .aclCreated, .clientQuotaSet, .scramCredentialSet,
@@ -52,7 +57,8 @@ package struct RestorePoint: Sendable {
         ChecksummedFile.encode { out in
             out.put(clusterID)
             out.put(zigzag: time.milliseconds)
-            out.put(defaults) { $0.put($1) }
+            out.put(metadataVersion)
+            out.put(defaults) { out, entry in for text in [entry.name, entry.value] { out.put(text) } }
             records.encode(to: &out)
             out.put(zigzag: zxid)
             out.put(znodes) { $0.put(data: $1) }
@@ -60,9 +66,9 @@ package struct RestorePoint: Sendable {
     }
 
     private init(from input: inout FieldReader) throws(FieldError) {
-        (clusterID, time, defaults) = try (
-            input.string(), Timestamp(milliseconds: input.zigzag64()), input.strings()
-        )
+        (clusterID, time) = try (input.string(), Timestamp(milliseconds: input.zigzag64()))
+        metadataVersion = try input.integer(Int16.self)
+        defaults = try input.array { input throws(FieldError) in try (input.string(), input.string()) }
         (records, zxid) = try ([MetadataRecord](from: &input), input.zigzag64())
         znodes = try input.array { input throws(FieldError) in try input.data() ?? [] }
     }

@@ -16,7 +16,7 @@ package final class CommitHold {
 
     private let loop: LoopEnvironment
     private unowned let runtime: CoordinatorRuntime<TransactionShard>
-    private let send: ([TransactionEnding], Shard) -> Void
+    private unowned let markers: MarkerSender
     private var shards: [Shard] = []
     private var hadShards: Bool = false
     private var held: [(shard: Shard, ending: TransactionEnding)] = []
@@ -24,9 +24,9 @@ package final class CommitHold {
 
     init(
         loop: LoopEnvironment, runtime: CoordinatorRuntime<TransactionShard>,
-        send: @escaping ([TransactionEnding], Shard) -> Void
+        markers: MarkerSender
     ) {
-        (self.loop, self.runtime, self.send) = (loop, runtime, send)
+        (self.loop, self.runtime, self.markers) = (loop, runtime, markers)
     }
 
     package func begin(_ callback: LoopCallback<Int>) {
@@ -45,6 +45,7 @@ package final class CommitHold {
     ) {
         guard timeout === timer, loop.now < deadline else { return loop.post(callback.mail(0)) }
         if shards.reduce(0, { $0 + $1.machine.committingCount }) == held.count
+            + markers.commitsAwaitingUntiered
             || Canary.splitsTransactions.isChosen
         {
             return loop.post(callback.mail(shards.count))
@@ -69,7 +70,9 @@ package final class CommitHold {
         loop.timers.cancel(timeout.take())
         shards = []
         for (shard, ending) in exchange(&held, with: []) where runtime.isCurrent(shard) {
-            runtime.afterCommit(of: shard.wholeState) { [send] in if $0 == nil { send([ending], shard) } }
+            runtime.afterCommit(of: shard.wholeState) { [unowned markers] in
+                if $0 == nil { markers.send([ending], of: shard) }
+            }
         }
         return isIntact
     }

@@ -41,6 +41,9 @@ final class MarkerSender {
     /// The batch in flight to each broker. Nil stands for a marker that has since gone to a new leader.
     private var inFlight: [BrokerID: [Marker?]] = [:]
     private var isCheckScheduled: Bool = false
+    /// The markers of partitions without a leader, by retry.
+    private var awaitingLeader: [Int: [Marker]] = [:]
+    private var retryCount: Int = 0
 
     init(
         loop: LoopEnvironment, peers: PeerConnections, dispatcher: RequestDispatcher,
@@ -76,7 +79,7 @@ final class MarkerSender {
             let leader = state(of: marker.partition)?.leader ?? loop.nodeID
             if leader == .none { leaderless.append(marker) } else { batches.add(marker, for: leader) }
         }
-        retryLater(leaderless)
+        retryWhenLed(leaderless)
         for (broker, batch) in batches.takeReady(atMost: Self.batchSize) {
             inFlight[broker] = batch
             let completion = { [unowned self] in handle($0, from: broker) }
@@ -86,6 +89,26 @@ final class MarkerSender {
                 peers.call(Self.request(for: batch), to: broker, for: .markers, completion: completion)
                 scheduleCheck()
             }
+        }
+    }
+
+    private func retryWhenLed(_ markers: [Marker]) {
+        if markers.isEmpty { return }
+        retryCount += 1
+        awaitingLeader[retryCount] = markers
+        loop.timers.schedule(at: loop.now.adding(milliseconds: Self.retryMs)) { [unowned self, retryCount] in
+            enqueue(awaitingLeader.removeValue(forKey: retryCount) ?? [])
+        }
+    }
+
+    /// The commits that lack markers only in leaderless partitions which no restore point holds.
+    var commitsAwaitingUntiered: Int {
+        let markers = awaitingLeader.values.joined().filter {
+            $0.delivery.ending.isCommit && runtime.isCurrent($0.delivery.shard)
+                && !TieringConfig.isEnabled(for: $0.partition.topic, in: loop.topology.image)
+        }
+        return Dictionary(grouping: markers) { ObjectIdentifier($0.delivery) }.values.count {
+            $0.count == $0[0].delivery.remaining
         }
     }
 

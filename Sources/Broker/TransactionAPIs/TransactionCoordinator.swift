@@ -37,9 +37,8 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     private unowned let dispatcher: RequestDispatcher
     private lazy var markers: MarkerSender = MarkerSender(
         loop: loop, peers: peers, dispatcher: dispatcher, runtime: runtime)
-    package private(set) lazy var commitHold: CommitHold = CommitHold(loop: loop, runtime: runtime) {
-        [unowned self] in markers.send($0, of: $1)
-    }
+    package private(set) lazy var commitHold: CommitHold = CommitHold(
+        loop: loop, runtime: runtime, markers: markers)
     private let producerIDs: ProducerIDs = ProducerIDs()
     private var isRequestingProducerIDs: Bool = false
     /// By caller id.

@@ -44,7 +44,8 @@ final class TopicConfigs: Sendable {
         var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
         if remote.isEnabled, TieringConfig.isEnabled(for: topic, in: image) {
             config.log.tiering = LogConfig.Tiering(
-                localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, uploads: !settings.isRemoteCopyDisabled)
+                localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 
+                uploads: !settings.isRemoteCopyDisabled || settings.cleanupCompact)
         }
         return config
     }

@@ -1,4 +1,4 @@
-import Ports
+package import Ports
 import Records
 package import Vocabulary
 
@@ -148,7 +148,16 @@ publish()
         }
     }
 
-    @discardableResult
+    /// For an exact copy of `original`, which also knows the producers of the batches that have left its disk.
+package func takeProducers(of original: Log) throws(DiskError) {
+guard original.config.isTiered, !original.sequencer.producers.isEmpty else { return }
+sequencer.restore(original.sequencer.producers, lastAborted: sequencer.lastAborted)
+try snapshots.remove(in: store) { $0 == endOffset }
+try snapshots.write(sequencer.producers, at: endOffset, in: store)
+publish()
+}
+
+@discardableResult
     func rebuildProducers(abortedFrom: Offset, now: Timestamp) throws(DiskError) -> ProducerReplay.Rebuilt {
         // After an error, the old state would take retries of truncated batches for duplicates.
         sequencer.restore(ProducerStates(), lastAborted: sequencer.lastAborted)

@@ -16,6 +16,8 @@ package struct LogSummary: Equatable, Sendable {
     private(set) var activeCreatedAt: Int64
     private(set) var producers: [Producer]
 
+    package var hasProducers: Bool { !producers.isEmpty }
+
     struct Producer: Equatable, Sendable {
         let id: Int64
         var touchedAt: Int64

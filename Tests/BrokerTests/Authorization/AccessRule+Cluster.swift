@@ -181,6 +181,10 @@ extension AccessRule {
                 request.brokerId = 99
             })
         rules.append(
+            .whole([.cluster(.alter), .clusterAction], RestoreClusterRequest()) { request, _ in
+                request.validateOnly = true
+            })
+        rules.append(
             .whole([.cluster(.alter)], UpdateFeaturesRequest()))
         rules.append(
             .whole([.cluster(.describe)], DescribeQuorumRequest()))

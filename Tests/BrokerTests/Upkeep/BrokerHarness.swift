@@ -198,6 +198,7 @@ final class BrokerHarness {
             while request.work.step() {}
             carryOut(.post(Mail(worked: request.work, to: request.loop)))
         case .writeBack: break
+        case .object(_, let mail): carryOut(.post(mail(.failure(.noStore))))
         case .log(let line): lines.append(line)
         case .dial: break  // No other broker is there.
         }

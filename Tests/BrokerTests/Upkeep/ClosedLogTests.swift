@@ -52,6 +52,20 @@ struct ClosedLogTests {
                 && harness.broker.metrics.control.logVisits == before.logVisits)
     }
 
+    @Test func `a closed log without producers stays closed when they are described`() throws {
+        #expect(try partition.storage.producers().isEmpty && reader.isClosed)
+    }
+
+    @Test func `retention on a follower leaves a closed log alone`() throws {
+        var config = try #require(harness.broker.topology.current().byName["t"]).config
+        (config.log.retentionBytes, config.log.segmentMs) = (0, .max)
+        _ = try partition.configure(config)
+        let storage = try partition.storage
+        #expect(
+            storage.needsRetention(appliesPolicy: true, now: 1)
+                && !storage.needsRetention(appliesPolicy: false, now: 1))
+    }
+
     @Test func `a read opens the log only where it may block`() throws {
         let read = try partition.read(
             from: 0, maxBytes: 1000, minOneBatch: true, isolation: .readCommitted, currentEpoch: .unknown)

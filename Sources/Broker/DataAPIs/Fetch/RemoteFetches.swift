@@ -13,6 +13,8 @@ struct RemoteFetch {
     /// Until when it waits if it has nothing else to return.
     var deadline: Instant?
     var loading: Set<RemoteItem> = []
+    /// The cache forgets a failure sooner than the request may wait.
+    var failures: [Int: (offset: Offset, error: ObjectError)] = [:]
 }
 
 /// Serves the partitions of a consumer's fetch whose records are in the bucket.
@@ -32,6 +34,9 @@ struct RemoteFetches {
         var part = FetchFound.Part(slot: slot, read: read)
         defer { loop.remote.readAhead(for: objects) }
         do throws(RemoteError) {
+            if let failure = wait.remote.failures[slot], failure.offset == entry.fetchOffset {
+                throw .store(failure.error)
+            }
             guard let partition = entry.partition, let local = partition.reader,
                 let remote = try TieredReader(partition, local).remote(at: entry.fetchOffset, objects)
             else { throw .local(.stale) }
@@ -48,9 +53,11 @@ struct RemoteFetches {
         } catch {
             switch error {
             case .pending:
-                guard load(objects.wanted, for: wait, &found), wait.maxWaitMs <= 0 else { return false }
+                guard load(objects.wanted, slot, for: wait, &found), wait.maxWaitMs <= 0 else { return false }
             // This does not end the wait, or the client would poll its other partitions in a tight loop.
-            case .store(let cause): loop.remote.report(cause)
+            case .store(let cause):
+                wait.remote.failures[slot] = (entry.fetchOffset, cause)
+                loop.remote.report(cause)
             case .local: found.isDue = true
             }
             part.read.error = error.code
@@ -60,14 +67,18 @@ struct RemoteFetches {
     }
 
     /// - Returns: whether the request has waited long enough.
-    private func load(_ items: [RemoteItem], for wait: FetchWait, _ found: inout FetchFound) -> Bool {
+    private func load(_ items: [RemoteItem], _ slot: Int, for wait: FetchWait, _ found: inout FetchFound)
+        -> Bool
+    {
         let deadline = wait.remote.deadline ?? loop.now.adding(milliseconds: waitMs(of: wait))
         wait.remote.deadline = deadline
         for item in items where !wait.remote.loading.contains(item) {
             // Partitions that the response has no room for load on a later request.
             if item.hasRecords, found.loadingBytes > wait.maxBytes { continue }
-            let isLoading = loop.remote.load(item) { [weak wait, unowned loop] _ in
+            let isLoading = loop.remote.load(item) {
+                [weak wait, unowned loop, offset = wait.set[slot].fetchOffset] loaded in
                 guard let wait else { return }
+                if case .failure(let error) = loaded { wait.remote.failures[slot] = (offset, error) }
                 wait.remote.loading.remove(item)
                 if wait.remote.loading.isEmpty || loop.now >= deadline { wait.resume() }
             }

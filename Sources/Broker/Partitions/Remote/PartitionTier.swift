@@ -52,17 +52,17 @@ package struct PartitionTier {
     // MARK: - Blocking
 
     /// How far the local copy may be deleted now.
-    /// - Returns: also whether local retention waits for an upload.
-    package func evictionEnd(at time: Timestamp) throws(Partition.Failure) -> (end: Offset, isBlocked: Bool) {
+    /// - Returns: also how far it could go if everything were uploaded.
+    package func evictionEnd(at time: Timestamp) throws(Partition.Failure) -> (end: Offset, wanted: Offset) {
         let state = state
         return try partition.withLog { log, highWatermark throws(LogError) in
             let deleted = min(state.log?.start ?? 0, highWatermark)
-            guard state.isTiered else { return (deleted, false) }
+            guard state.isTiered else { return (deleted, 0) }
             let limit =
                 Canary.evictsBeforeUpload.isChosen
                 ? highWatermark : min(state.log?.evictableEnd ?? 0, highWatermark)
             let end = try log.evictionEnd(now: time, upTo: limit)
-            return (max(deleted, end), try log.evictionEnd(now: time, upTo: highWatermark) > end)
+            return (max(deleted, end), try log.evictionEnd(now: time, upTo: highWatermark))
         }
     }
 

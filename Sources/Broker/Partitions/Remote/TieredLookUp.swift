@@ -43,10 +43,12 @@ package final class TieredLookUp {
         if case .record(let offset) = target { start = max(start, offset) }
         guard let remote = try reader.remote(at: start, objects)?.limited(to: bound) else { return found }
         switch target {
+        case .time(let time) where reader.isLocal(from: time.milliseconds): return found
         case .time(let time): return try remote.record(atOrAfter: time.milliseconds, from: start) ?? found
         case .record: return try remote.record(atOrAfter: 0, from: start, skipsMarkers: true) ?? found
         case .maxTimestamp:
             let least = found?.timestamp.milliseconds ?? 0
+            if reader.isLocal(from: least) { return found }
             let largest = try remote.maxTimestamp(from: start, atLeast: least)
             return largest >= least ? try remote.record(atOrAfter: largest, from: start) ?? found : found
         }

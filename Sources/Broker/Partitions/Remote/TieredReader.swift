@@ -1,6 +1,7 @@
 package import CommitLog
 import Metadata
 import Ports
+import Records
 package import RemoteLog
 package import Vocabulary
 
@@ -35,6 +36,17 @@ package struct TieredReader: Sendable {
         return RemoteReader(
             RemoteIndex(partition.key, manifest, objects),
             bound: tier.isRestoring ? manifest.stableEnd : min(localStart, manifest.stableEnd))
+    }
+
+    /// Whether all records that only the bucket has are older than `time`. Needs no request to the store.
+    func isLocal(from time: Int64) -> Bool {
+        let start = local.startOffset
+        guard let manifest = partition.tier.log?.manifest,
+            let bytes = try? local.batches(from: start, maxBytes: 1),
+            let first = try? BatchHeader(bytes.span.bytes), first.baseOffset < manifest.end.value,
+            first.maxTimestamp >= 0
+        else { return false }
+        return time - first.maxTimestamp > manifest.disorderMs
     }
 
     /// Like `LogReader.consumerBatches`. Blocks on the disk, but not on the store.

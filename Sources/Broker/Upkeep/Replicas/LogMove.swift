@@ -193,7 +193,10 @@ final class LogMove: Work, @unchecked Sendable {
     private func finish(_ log: Log, _ reader: LogReader) throws(DiskError) -> Bool {
         if log.endOffset < reader.endOffset { return true }
         _ = try? log.deleteRecords(before: reader.startOffset, now: now)
-        if let original = released?.log { try log.takeRemovals(of: original) }
+        if let original = released?.log {
+            try log.takeRemovals(of: original)
+            try log.takeProducers(of: original)
+        }
         try sync(log)
         try directory.checkpoints.noteInPlace([(partition.id, partition.topicID)])
         try directory.checkpoints.willDelete(partition.id, partition.topicID, below: log.startOffset)

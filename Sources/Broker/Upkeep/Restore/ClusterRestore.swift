@@ -109,6 +109,11 @@ package final class ClusterRestore {
                 "Several clusters have restore points there. Choose one with --history: \(lines.joined(separator: "; "))."
             )
         }
+        guard only.point.metadataVersion <= loop.image.metadataVersion.rawValue else {
+            return fail(
+                .unsupportedVersion, "The restore point needs metadata.version \(only.point.metadataVersion)."
+            )
+        }
         do { try loop.image.checkRestore(from: only.history) } catch {
             guard isDryRun else { return completion(.failure(error)) }
             warnings.append(error.message)

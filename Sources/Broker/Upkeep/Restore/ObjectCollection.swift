@@ -44,9 +44,27 @@ final class ObjectCollection {
             owned =
                 [RemoteSource(history: history, url: nil, point: nil)]
                 + found.remote.sources.filter(\.isOwned)
-            inSequence(owned[...], readPoints) { [self] in
-                inSequence(owned[...], findPartitions, then: sweepPartitions)
+            inSequence(owned.dropFirst(), dropIfRetired) { [self] in
+                inSequence(owned[...], readPoints) { [self] in
+                    inSequence(owned[...], findPartitions, then: sweepPartitions)
+                }
             }
+        }
+    }
+
+    /// The operator may have removed the original's bucket. Leases in it could also protect its own sources.
+    private func dropIfRetired(_ source: RemoteSource, then next: @escaping () -> Void) {
+        loop.remote.send(.list(prefix: BucketLayout(source.history).leases, after: nil), at: source.url) {
+            [self] result in
+            if case .failure(let error) = result, error.reason == .refused, source.url != nil,
+                let index = owned.firstIndex(of: source)
+            {
+                owned.removeSubrange(1...index)
+                loop.log(
+                    .info, "The original's bucket is gone or closed; nothing is deleted there.",
+                    [("history", "\(source.history)"), ("reason", "\(error)")])
+            }
+            next()
         }
     }
 

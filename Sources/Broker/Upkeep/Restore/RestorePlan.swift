@@ -61,7 +61,7 @@ package struct RestorePlan {
         }
         let configs = EffectiveConfigs(
             image: defaults, broker: target.broker, staticProperties: target.staticProperties)
-        let pinned = zip(RestorePoint.pinnedDefaults, point.defaults).filter {
+        let pinned = point.defaults.filter {
             configs.topic("", $0).value != $1
         }
         warnings += pinned.map {
@@ -93,12 +93,14 @@ package struct RestorePlan {
         records += configs.sorted { $0.key < $1.key }.map {
             .configSet(.topic(topic.name), name: $0.key, value: $0.value)
         }
+        var hasUnknownEnd = false
         var (bytes, skipped, factor) = (Int64(0), Int64(0), 0)
         for (index, state) in image.partitions(of: topic).enumerated() {
             let key = TopicIDPartition(topic: topic.id, partition: Int32(index))
             if let log = image.remote[key] {
                 records.append(.remote(.log(key, log)))
                 bytes += log.manifest?.byteCount ?? 0
+                if log.manifest == nil, log.start.value >= RestorePoint.unknownEnd { hasUnknownEnd = true }
                 skipped += log.manifest.map { log.restoredEnd - $0.end - $0.openTransactions } ?? 0
             }
             records.append(.partitionCreated(key, state))
@@ -107,6 +109,11 @@ package struct RestorePlan {
             if !topic.isInternal { add(exchange(&records, with: [])) }
         }
         add(records)
+        if hasUnknownEnd {
+            warnings.append(
+                "Partitions of \(topic.name) were offline, and continue at an offset far beyond their old end."
+            )
+        }
         if skipped > 0 {
             warnings.append(
                 "The last \(skipped) offsets of \(topic.name) were not uploaded, because of remote.log.copy.disable."

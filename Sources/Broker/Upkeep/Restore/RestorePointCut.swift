@@ -130,10 +130,22 @@ final class RestorePointCut {
                 {
                     return fail(attempt, "the leader of \(topic.name)-\(index) is not ready")
                 }
-                if let replica { cut(replica, attempt) }
+                if let replica { cut(replica, attempt) } else { addUnavailable(index, of: topic, attempt) }
             }
+            for (index, state) in loop.image.partitions.states(of: topic.id).enumerated()
+            where state.leader == .none { addUnavailable(index, of: topic, attempt) }
         }
         complete(attempt)
+    }
+
+    /// An offline partition without tiering must not hold up the others. Its end is unknown.
+    private func addUnavailable(_ index: Int, of topic: TopicState, _ attempt: Attempt) {
+        let key = TopicIDPartition(topic: topic.id, partition: Int32(index))
+        attempt.logs.append(
+            .remote(
+                .log(
+                    key, RemoteLogState(start: (loop.image.remote[key]?.start ?? 0) + RestorePoint.unknownEnd)
+                )))
     }
 
     private func cut(_ partition: Partition, _ attempt: Attempt) {
@@ -168,6 +180,7 @@ final class RestorePointCut {
         let steps = BucketSteps(io: loop.remote) { [unowned self] in fail(attempt, "\($0)") }
         steps.run { [logs = attempt.logs] _ in
             var out = FieldWriter()
+            out.putVersion()
             out.put(logs.map { $0.encode() }.sorted { $0.lexicographicallyPrecedes($1) }) { $0.put(data: $1) }
             return (
                 out.bytes, RestoreSchedule.Part(pointID: attempt.id, digest: UUID128(digestOf: out.bytes))

@@ -11,7 +11,7 @@ final class RestorePointWriter {
     private static let retryMs: Int64 = 200
     private static let forkProblem: String =
         "the bucket has a restore point of this history that this cluster did not write, so its disks were cloned or rolled back. "
-        + "Uploads have stopped. Restore a new cluster from the bucket, or give this one its own history with 'needletail cluster recover'"
+        + "Uploads have stopped. Restore a new cluster from the bucket"
 
     private let loop: ControlEnvironment
     private let controller: ControllerClient
@@ -36,7 +36,7 @@ final class RestorePointWriter {
             writtenID = attempt.id
             write(attempt)
         }
-        guard schedule.phase == nil, schedule.restoring == nil, !isBeginning,
+        guard schedule.phase == nil, schedule.restoring == nil, !isBeginning || schedule.isForked,
             loop.image.restorePointWriter == loop.nodeID
         else { return }
         noteOutcome(schedule)
@@ -49,7 +49,7 @@ final class RestorePointWriter {
             ?? periodMs
         let due = max(notBefore, loop.now.adding(milliseconds: max(0, periodMs - ageMs)))
         if due > loop.now { nextWake = due }
-        guard due <= loop.now, !schedule.isForked else { return }
+        guard due <= loop.now, !schedule.isForked, !isBeginning else { return }
         isBeginning = true
         controller.submit(.remote(.beginPoint(nonce: random.next()))) { [unowned self] _ in
             (isBeginning, notBefore) = (false, loop.now.adding(milliseconds: min(periodMs, 5 * Self.retryMs)))
@@ -60,6 +60,14 @@ final class RestorePointWriter {
         guard let problem = schedule.problem else { return failures = (nil, 0) }
         if failures.id != schedule.attempt?.id {
             failures = (schedule.attempt?.id, failures.count + 1)
+            // After a rollback, uploads fail first, on manifests that were deleted since.
+            if failures.count > 1, !schedule.isForked, let attempt = schedule.attempt {
+                isBeginning = true
+                checkForks(
+                    attempt, loop.image,
+                    BucketSteps(io: loop.remote) { [unowned self] _ in isBeginning = false }
+                ) { [unowned self] in isBeginning = false }
+            }
             notBefore = loop.now.adding(
                 milliseconds: loop.configs.remote.backoffMs(afterFailures: failures.count))
         }
@@ -140,10 +148,10 @@ final class RestorePointWriter {
         _ attempt: RestoreSchedule.Point, _ image: ClusterImage, _ steps: BucketSteps,
         then next: @escaping () -> Void
     ) {
-        let newestID = image.remote.schedule.newest?.id ?? -1
+
         steps.list(BucketLayout(image.history?.id ?? .zero).points) { [unowned self] keys in
             let isForked = keys.contains {
-                BucketLayout.offset(in: $0) ?? -1 > newestID && BucketLayout.nonce(in: $0) != attempt.nonce
+                image.remote.schedule.isForeign(BucketLayout.fileName(of: $0))
             }
             isForked
                 ? submit(.failPoint(id: attempt.id, reason: Self.forkProblem, isForked: true), attempt)
@@ -158,7 +166,8 @@ final class RestorePointWriter {
         var point = point
         for (bytes, part) in zip(parts, attempt.parts) {
             var input = FieldReader(slice: bytes[...])
-            guard UUID128(digestOf: bytes) == part.digest, let records = try? [MetadataRecord](from: &input)
+            guard UUID128(digestOf: bytes) == part.digest, (try? input.version()) != nil,
+                let records = try? [MetadataRecord](from: &input)
             else {
                 throw .store(ObjectError(.corrupt, "a broker's part of the restore point is corrupt"))
             }

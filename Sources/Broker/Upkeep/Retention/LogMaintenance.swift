@@ -64,7 +64,9 @@ final class LogMaintenance {
                     ("bytes", "\(bytes)"),
                 ])
         }
-        for partition in round.awaitingUpload { tiering.localRetentionBlocked(in: partition) }
+        for (partition, end) in round.awaitingUpload {
+            tiering.localRetentionBlocked(in: partition, upTo: end)
+        }
         for partition in round.overProducerLimit {
             loop.log(
                 .warning,

@@ -48,7 +48,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
     /// Partitions that expire producers early, because they have too many.
     private(set) var overProducerLimit: [Partition] = []
     /// Tiered logs whose local retention is due for records that are not uploaded.
-    private(set) var awaitingUpload: [Partition] = []
+    private(set) var awaitingUpload: [(partition: Partition, end: Offset)] = []
     private(set) var syncs: [SyncRequest] = []
     /// Replicas that have been behind for too long are not in sync.
     private(set) var proposals: [PartitionProposal] = []
@@ -109,7 +109,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         // A follower deletes only what its leader has deleted, whatever its own clock and settings say. But a broker
         // whose disk is too full for the metadata log must free space before it can follow a leader again.
         let (isTiered, needsTrim) = (partition.tier.isTiered, partition.tier.needsTrim)
-        let decides = !isTiered && (partition.isLed || partition.isSuspended && partition.disk.standing == .full)
+        let decides = !isTiered && partition.isLed || partition.isSuspended && partition.disk.standing == .full
         if !needsTrim, !partition.storage.needsRetention(appliesPolicy: decides || isTiered, now: now), let status = partition.storage.statusIfClosed(now: now) {
             return sights.append((partition, status))
         }
@@ -126,8 +126,8 @@ final class UpkeepRound: Work, @unchecked Sendable {
 
     /// Deletes local records that the bucket has, or that `RemoteRetention` has deleted.
     private func evict(from partition: Partition) {
-        guard let (end, isBlocked) = attempt(try partition.tier.evictionEnd(at: expiryTime)), let start = partition.reader?.startOffset else { return }
-        if isBlocked { awaitingUpload.append(partition) }
+        guard let (end, wanted) = attempt(try partition.tier.evictionEnd(at: expiryTime)), let start = partition.reader?.startOffset else { return }
+        if wanted > end { awaitingUpload.append((partition, wanted)) }
         if end > start { try? checkpoints?.willDelete(partition.id, partition.topicID, below: end) }
         guard let deleted = attempt(try partition.tier.evict(before: end, now: now)), let new = partition.reader?.startOffset,
             new > start || !deleted.isEmpty

@@ -19,6 +19,7 @@ final class LogDownload {
     private var producers: [ProducerTracker] = []
     /// Nil while the old log is still there.
     private var next: Offset?
+    private var verifiedEnd: Offset = 0
 
     init(_ partition: Partition, epoch: LeaderEpoch, from log: RemoteLogState, now: Timestamp) {
         (self.partition, self.epoch, self.log, self.now) = (partition, epoch, log, now)
@@ -33,6 +34,14 @@ final class LogDownload {
         let index = RemoteIndex(partition.key, manifest, objects)
         if producers.isEmpty { producers = try index.producers() }
         let from = next ?? log.evictableEnd
+        // An old log goes only if all its replacement can be read.
+        if next == nil, verifiedEnd < manifest.end, partition.reader?.byteCount ?? 0 > 0 {
+            let found = try RemoteReader(index, bound: manifest.end).batches(
+                from: max(from, verifiedEnd), maxBytes: Self.stepBytes)
+            verifiedEnd = found.bytes.isEmpty ? manifest.end : found.end
+            objects.unpinAll()
+            throw .pending
+        }
         let found = try RemoteReader(index, bound: manifest.end).batches(from: from, maxBytes: Self.stepBytes)
         if next == nil {
             try begin(

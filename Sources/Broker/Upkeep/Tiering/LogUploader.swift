@@ -50,18 +50,17 @@ final class LogUploader {
         )
     }
 
-    /// - Parameter isUrgent: everything committed is due.
-    func check(_ partition: Partition, isUrgent: Bool = false) {
+    func check(_ partition: Partition, dueEnd: Offset = 0) {
         guard let entry = entry(for: partition) else { return }
+        entry.dueEnd = max(entry.dueEnd, dueEnd)
         if partition.tier.lagBytes == 0 {
             entry.dirtySince = nil
         } else {
             entry.dirtySince = entry.dirtySince ?? loop.now
         }
         // Restore points normally come first.
-        if isUrgent
-            || loop.now.milliseconds(since: entry.dirtySince ?? loop.now)
-                >= loop.configs.remote.uploadIntervalMs
+        if loop.now.milliseconds(since: entry.dirtySince ?? loop.now)
+            >= loop.configs.remote.uploadIntervalMs
         {
             (entry.dueEnd, entry.dirtySince) = (partition.highWatermark, nil)
         }
@@ -77,7 +76,7 @@ final class LogUploader {
     /// Takes the partition's high watermark as its offset. Later compaction could remove the values at that offset.
     /// - Returns: nil if the partition does not upload. `completion` is not called then.
     func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
-        guard let entry = entry(for: partition) else { return nil }
+        guard uploads(partition), let entry = entry(for: partition) else { return nil }
         partition.tier.holdCompaction(true)
         entry.cut = (partition.highWatermark, completion)
         return entry.cut?.end
@@ -104,9 +103,15 @@ final class LogUploader {
 
     // MARK: - Scheduling
 
+    /// If not, a manifest only loses its deleted segments.
+    private func uploads(_ partition: Partition) -> Bool {
+        topics[partition.topicID]?.config.log.tiering?.uploads == true
+    }
+
     private func isCurrent(_ entry: Entry) -> Bool {
         entry.partition.epochLed == entry.epoch
-            && topics[entry.partition.topicID]?.config.log.tiering?.uploads == true
+            && topics[entry.partition.topicID]?.config.log.tiering != nil
+            && (entry.cut == nil || uploads(entry.partition))
             && !loop.image.remote.schedule.isForked
     }
 
@@ -149,7 +154,7 @@ final class LogUploader {
                     || $0.isBackup && entry.compared != (reader.cutCount, reader.startOffset)
             } ?? false
         if let cut = entry.cut, uploaded >= cut.end, !isOutdated { endCut(of: entry, .success(log)) }
-        let end = entry.cut?.end ?? partition.highWatermark
+        let end = uploads(partition) ? entry.cut?.end ?? partition.highWatermark : uploaded
         guard
             isOutdated || uploaded < min(entry.dueEnd, end)
                 || reader.hasSegment(from: uploaded, to: end, loop.broker.config.remoteSizes)
@@ -193,18 +198,15 @@ final class LogUploader {
         var sizes = loop.broker.config.remoteSizes
         sizes.segmentBytes = min(sizes.segmentBytes, Int(loop.configs.remote.copyBytesPerSecond))
         sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
-        let (isBackup, isExact) = (
-            previous.manifest?.isBackup ?? config.cleanupCompact, previous.end < entry.dueEnd
-        )
+        let isBackup = previous.manifest?.isBackup ?? config.cleanupCompact
         var end = entry.cut?.end ?? bounds.highWatermark
-        if !isBackup, !isExact, previous.manifest != nil,
-            !bounds.reader.hasSegment(from: previous.end, to: end, sizes)
-        {
-            end = previous.end
-        }
+        let isDue =
+            previous.end < entry.dueEnd || previous.manifest == nil
+            || bounds.reader.hasSegment(from: previous.end, to: end, sizes)
+        if !isBackup, !isDue || !uploads(partition) { end = previous.end }
         return UploadSource.Order(
             partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup, end: end,
-            isExact: isExact,
+            dueEnd: entry.dueEnd,
             name: ObjectName(
                 history: history.id, metadataOffset: loop.image.lastOffset.value, leaderEpoch: entry.epoch,
                 nonce: random.next()),

@@ -35,8 +35,19 @@ final class RemoteRetention {
         guard isDue, let manifest, checking.insert(partition.key).inserted else { return }
         loop.remote.run { objects throws(RemoteError) in
             let index = RemoteIndex(partition.key, manifest, objects)
+            // The estimate must not decide a deletion.
+            let lag =
+                excess < 0
+                ? 0
+                : try RemoteError.wrapping { () throws(LogError) in
+                    try partition.reader.map { reader throws(LogError) in
+                        try reader.exactByteCount(
+                            from: max(manifest.end, reader.startOffset), bound: partition.highWatermark)
+                    } ?? 0
+                }
+            let exactExcess = min(excess, manifest.byteCount + lag - config.retentionBytes)
             return try (
-                index.end(within: excess), index.end(olderThan: cutoff),
+                index.end(within: exactExcess), index.end(olderThan: cutoff),
                 index.end(olderThan: min(cutoff, now.milliseconds - config.shareRetentionMs))
             )
         } completion: { [unowned self] result in

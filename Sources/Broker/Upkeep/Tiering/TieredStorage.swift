@@ -72,13 +72,22 @@ final class TieredStorage {
     }
 
     private func remoteLogChanged(of partition: Partition) {
+        let start = partition.tier.logStart
         roles.updateRemoteLog(of: partition)
+        if loop.image.remote[partition.key]?.start == start, partition.tier.logStart > start {
+            loop.log(
+                .warning,
+                "Tiering was turned off, and this replica has no local copy of older records. When it leads, they are deleted everywhere.",
+                partition.id.logFields + [
+                    ("from.offset", "\(start)"), ("to.offset", "\(partition.tier.logStart)"),
+                ])
+        }
         loop.upkeep.requestRetention(in: partition)
     }
 
-    func localRetentionBlocked(in partition: Partition) {
+    func localRetentionBlocked(in partition: Partition, upTo end: Offset) {
         guard partition.isLed, let config = topics[partition.topicID]?.config.log else { return }
-        uploader.check(partition, isUrgent: true)
+        uploader.check(partition, dueEnd: end)
         retention.check(partition, config, includesLocal: true)
     }
 

@@ -16,8 +16,8 @@ final class UploadSource {
         let isBackup: Bool
         /// At most the high watermark.
         let end: Offset
-        /// If false, what does not fill a segment may wait for more records.
-        let isExact: Bool
+        /// After this offset, what does not fill a segment may wait for more records.
+        let dueEnd: Offset
         let name: ObjectName
         let sizes: RemoteSizes
         let producerExpirationMs: Int64
@@ -60,7 +60,7 @@ final class UploadSource {
         // A part of a compacted log can lack keys, and a part of a restored end can lack abort markers.
         if order.isBackup || end < order.previous.restoredEnd { return false }
         return segmentCount >= Self.segmentsMax
-            || !order.isExact && !order.reader.hasSegment(from: end, to: order.end, order.sizes)
+            || end >= order.dueEnd && !order.reader.hasSegment(from: end, to: order.end, order.sizes)
     }
 
     /// Nil if the manifest is current.

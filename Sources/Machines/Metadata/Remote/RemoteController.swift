@@ -48,6 +48,7 @@ struct RemoteController {
                 point.digest = digest
                 (schedule.newest, schedule.isCollected) = (point, false)
             }
+            schedule.unconfirmed = []
             schedule.newest?.time = point.time
             (schedule.attempt, schedule.phase, schedule.pending, schedule.problem) = (nil, nil, [], nil)
         case .collected(let id): if schedule.newest?.id == id { schedule.isCollected = true }
@@ -91,7 +92,7 @@ struct RemoteController {
     private func begin(_ schedule: inout RestoreSchedule, nonce: UInt64, at now: Timestamp) {
         guard schedule.phase == nil, schedule.restoring == nil, !schedule.isForked else { return }
         schedule.attempt = RestoreSchedule.Point(
-            id: image.lastOffset.value + 1, nonce: schedule.attempt?.nonce ?? nonce, time: now,
+            id: image.lastOffset.value + 1, nonce: nonce, time: now,
             deletions: schedule.deletions)
         enter(.holdingCommits, &schedule)
         for (key, _) in image.partitions(where: { $1.leader == .none }) {
@@ -104,6 +105,9 @@ struct RemoteController {
 
     private func enter(_ phase: RestoreSchedule.Phase?, _ schedule: inout RestoreSchedule) {
         schedule.phase = phase
+        if phase == .writing, let name = schedule.attempt?.name {
+            schedule.unconfirmed = (schedule.unconfirmed + [name]).suffix(RestoreSchedule.unconfirmedMax)
+        }
         schedule.pending =
             phase == .writing
             ? image.restorePointWriter.map { [$0] } ?? []

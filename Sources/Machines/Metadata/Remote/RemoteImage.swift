@@ -79,10 +79,11 @@ package final class RemoteImage: Equatable, Sendable {
         if logs.isEmpty, schedule == RestoreSchedule() { return [] }
         var next = RestoreSchedule()
         next.restoring = schedule.restoring
-        return [
-            .remote(.source(RemoteSource(history: history, url: nil, point: schedule.newest?.name))),
-            .remote(.schedule(next)),
-        ]
+        let left =
+            sources.map { RemoteSource(history: $0.history, url: $0.url, point: $0.point) } + [
+                RemoteSource(history: history, url: nil, point: schedule.newest?.name)
+            ]
+        return left.map { .remote(.source($0)) } + [.remote(.schedule(next))]
     }
 }
 

@@ -21,6 +21,8 @@ package struct RemoteLogState: Hashable, Sendable {
         package var firstBytes: Int64 = 0
         package var firstTime: Int64 = 0
         package var newestTime: Int64 = 0
+        /// The most by which a batch's timestamp is below that of an earlier batch.
+        package var disorderMs: Int64 = 0
 
         package init(name: ObjectName, isBackup: Bool) { (self.name, self.isBackup) = (name, isBackup) }
     }
@@ -74,7 +76,7 @@ package struct RemoteLogState: Hashable, Sendable {
                 manifest.end.value, manifest.stableEnd.value, manifest.openTransactions,
                 Int64(manifest.lastEpoch.value), manifest.byteCount,
                 manifest.segmentCount, manifest.firstEnd.value, manifest.firstBytes, manifest.firstTime,
-                manifest.newestTime,
+                manifest.newestTime, manifest.disorderMs,
             ] { out.put(zigzag: value) }
         }
     }
@@ -91,6 +93,7 @@ package struct RemoteLogState: Hashable, Sendable {
         (found.byteCount, found.segmentCount) = try (input.zigzag64(), input.zigzag64())
         (found.firstEnd, found.firstBytes) = try (Offset(input.zigzag64()), input.zigzag64())
         (found.firstTime, found.newestTime) = try (input.zigzag64(), input.zigzag64())
+        found.disorderMs = try input.zigzag64()
         manifest = found
     }
 }

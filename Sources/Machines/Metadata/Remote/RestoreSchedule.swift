@@ -26,7 +26,7 @@ package struct RestoreSchedule: Hashable, Sendable {
     package struct Point: Hashable, Sendable {
         /// The metadata offset at which it began.
         package let id: Int64
-        /// Stays the same until an attempt completes, which tells this cluster's points from a clone's.
+        /// Tells this cluster's points from a clone's.
         package let nonce: UInt64
         /// It holds everything that was committed before.
         package var time: Timestamp
@@ -46,6 +46,8 @@ package struct RestoreSchedule: Hashable, Sendable {
     package var phase: Phase?
     /// The brokers that have not completed the phase.
     package var pending: [BrokerID] = []
+    /// The names of the last attempts since `newest` that may have been written.
+    var unconfirmed: [String] = []
     /// Why the last attempt failed.
     package var problem: String?
     /// A copy of this cluster writes under the same history id, and may delete this cluster's uploads.
@@ -57,6 +59,14 @@ package struct RestoreSchedule: Hashable, Sendable {
 
     package init() {}
 
+    static let unconfirmedMax: Int = 16
+
+    /// Whether the restore point of that name is newer than `newest`, and not this cluster's.
+    package func isForeign(_ name: String) -> Bool {
+        name > (unconfirmed.count < Self.unconfirmedMax ? newest?.name ?? "" : unconfirmed[0])
+            && !unconfirmed.contains(name)
+    }
+
     mutating func fail(_ reason: String) { (phase, pending, problem) = (nil, [], reason) }
 
     func encode(to out: inout FieldWriter) {
@@ -65,6 +75,7 @@ package struct RestoreSchedule: Hashable, Sendable {
         out.put(phase) { $0.put($1.rawValue) }
         out.put(pending)
         out.put(problem)
+        out.put(unconfirmed) { $0.put($1) }
         out.put(isForked)
         out.put(zigzag: deletions)
         out.put(restoring) { $0.put($1) }
@@ -75,6 +86,7 @@ package struct RestoreSchedule: Hashable, Sendable {
         isCollected = try input.boolean()
         phase = try input.boolean() ? input.choice(Phase.self, "phase") : nil
         (pending, problem) = try (input.brokers(), input.nullableString())
+        unconfirmed = try input.strings()
         (isForked, deletions) = try (input.boolean(), input.zigzag64())
         restoring = try input.boolean() ? input.uuid() : nil
     }

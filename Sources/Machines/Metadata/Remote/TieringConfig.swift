@@ -53,6 +53,12 @@ package enum TieringConfig {
                 throw MetadataError(
                     .invalidConfig, "Compaction cannot be turned on or off while \(enable) is true.")
             }
+            if settings.cleanupCompact, settings.isRemoteCopyDisabled {
+                throw MetadataError(
+                    .invalidConfig,
+                    "A compacted topic cannot have remote.log.copy.disable=true: deleted keys would stay in its backup."
+                )
+            }
             if !settings.cleanupCompact { try checkRetention(settings) }
             return []
         }
@@ -60,7 +66,7 @@ package enum TieringConfig {
         guard isOn(new[deleteOnDisable]) else {
             throw MetadataError(
                 .invalidConfig,
-                "Turning \(enable) off deletes the remote data, and needs \(deleteOnDisable)=true. To keep the data and stop uploading, set remote.log.copy.disable=true."
+                "Turning \(enable) off deletes the remote data, including what new replicas have not copied, and needs \(deleteOnDisable)=true. To keep the data and stop uploading, set remote.log.copy.disable=true."
             )
         }
         return uploaded.map { key in

@@ -1,0 +1,106 @@
+"""Tiered storage on an S3 server that checks signatures, behind a proxy that fails."""
+
+import time
+
+import pytest
+from confluent_kafka import Producer
+
+from broker import eventually, needletail
+from cluster import metric
+from object_store import fault_proxy, s3_server
+from share_workers import now_ms
+from tiering import EARLIEST, EARLIEST_LOCAL, MAX_TIMESTAMP, TIERED, fetch, numbered, offset, properties, wait_evicted, wait_restore_point
+
+
+@pytest.fixture(scope="module")
+def bucket():
+    with s3_server() as started:
+        yield started
+
+
+@pytest.fixture
+def proxy(bucket, monkeypatch):
+    with fault_proxy(bucket) as started:
+        for name, value in bucket.environment(started).items():
+            monkeypatch.setenv(name, value)
+        yield started
+
+
+def test_a_cluster_is_restored_from_s3_and_is_silent_while_idle(new_cluster, bucket, proxy):
+    original, values = new_cluster(1, properties(bucket.url("original"))).start(), {0: numbered(3000, size=1000)}
+    original.create("t", [[1]], TIERED)
+    original.write("t", values)
+    wait_evicted(original, "t")
+
+    def takes_points_without_requests():
+        before = proxy.count()
+        wait_restore_point(original)
+        return proxy.count() == before
+
+    eventually(takes_points_without_requests, timeout=30)
+    original.crash()
+    restored = new_cluster(1, properties(bucket.url("restored"))).start()
+    restored.tool("cluster", "restore", "--from", bucket.url("original"))
+    assert restored.values("t") == values
+    restored.tool("cluster", "restore", "--original-is-gone")
+    restored.tool("topic", "delete", "t")
+    eventually(lambda: not bucket.list("original/"), timeout=60, what="the collection")
+
+
+@pytest.mark.parametrize("mode", ["down", "hang", "slow_down"])
+def test_an_outage_affects_only_remote_reads(new_cluster, bucket, proxy, mode):
+    cluster = new_cluster(1, properties(bucket.url(mode)) | {"remote.storage.request.timeout.ms": 5000}).start()
+    server = cluster.servers[0]
+    cluster.create("t", [[1], [1]], TIERED)
+    cluster.create("brief", [[1]], TIERED | {"retention.ms": "1000"})
+    cluster.write("t", {0: [b"remote"]})
+    wait_evicted(cluster, "t")
+    proxy.mode = mode
+    cluster.write("t", {0: [b"later"], 1: [b"local"]})
+    cluster.write("brief", {0: [b"expires"]})
+    eventually(lambda: offset(cluster, "brief", EARLIEST) == 1, timeout=30, what="the total retention")
+    assert server.stop() == 0
+    cluster.start()
+    assert [bool(part["records"]) for part in fetch(server, {("t", 0): 0, ("t", 1): 0})] == [False, True]
+    time.sleep(1)
+    assert offset(cluster, "t", EARLIEST_LOCAL) == 1
+    assert metric(server, "broker_remote_upload_lag_bytes") > 0 and metric(server, "broker_restore_point_age_seconds") > 1
+    proxy.mode = "up"
+    wait_evicted(cluster, "t")
+    assert cluster.values("t") == {0: [b"remote", b"later"], 1: [b"local"]}
+
+
+def test_a_replica_is_added_while_the_store_hangs(new_cluster, bucket, proxy):
+    cluster = new_cluster(2, properties(bucket.url("added")) | {"remote.storage.request.timeout.ms": 5000}).start()
+    cluster.create("t", [[1]], TIERED)
+    cluster.write("t", {0: [b"remote"]})
+    wait_evicted(cluster, "t")
+    proxy.mode = "hang"
+    cluster.write("t", {0: [b"local"]})
+    cluster.tool("topic", "reassign", "t", "--replicas", 2, "--wait")
+    proxy.mode = "up"
+    assert cluster.values("t") == {0: [b"remote", b"local"]}
+
+
+def test_config_check_probes_the_bucket(new_cluster, bucket, proxy, monkeypatch):
+    file = str(new_cluster(1, properties(bucket.url("probed"))).servers[0].write_properties())
+    assert needletail("config", "check", file).returncode == 0 and proxy.count() == 0
+    assert "object store works" in needletail("config", "check", file, "--probe-bucket").stdout
+    assert not bucket.list("probed/")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong-secret")
+    refused = needletail("config", "check", file, "--probe-bucket")
+    assert refused.returncode == 1 and "SignatureDoesNotMatch" in refused.stderr and "wrong-secret" not in refused.stderr
+
+
+def test_a_lookup_of_a_local_time_needs_no_store(new_cluster, bucket, proxy):
+    cluster, began = new_cluster(1, properties(bucket.url("timed"))).start(), now_ms()
+    cluster.create("t", [[1]], TIERED | {"local.retention.ms": "600000"})
+    producer = Producer(cluster.client_config())
+    for age in 900_000, 2000, 1000:
+        producer.produce("t", b"value", timestamp=began - age)
+        assert producer.flush(30) == 0
+        eventually(lambda: offset(cluster, "t", EARLIEST_LOCAL) == 1, timeout=30)
+    wait_restore_point(cluster)
+    proxy.mode = "down"
+    cluster.servers[0].restart(clean=True)
+    assert offset(cluster, "t", began - 1500) == offset(cluster, "t", MAX_TIMESTAMP) == 2

@@ -1,0 +1,131 @@
+import Testing
+import Vocabulary
+
+@testable import Metadata
+
+private let store = [TieringConfig.systemEnable: "true", TieringConfig.url: "file:///bucket"]
+
+extension Cluster {
+    fileprivate static func tiered(
+        level: MetadataVersion = .tieredStorage, properties: [String: String] = store
+    ) throws -> Cluster {
+        var cluster = try Cluster.of(2, properties: properties)
+        cluster.append([.featureSet(name: MetadataVersion.feature, level: level.rawValue)])
+        return cluster
+    }
+
+    @discardableResult
+    fileprivate mutating func createTiered(_ configs: [(String, String?)] = []) throws -> ErrorCode? {
+        try refusal(
+            NewTopic(
+                name: "t", assignments: [(0, [1, 2])], configs: [(TieringConfig.enable, "true")] + configs))?
+            .code
+    }
+
+    /// Also checks the command's encoding, and that a snapshot keeps the result.
+    fileprivate mutating func remote(_ command: RemoteCommand) throws {
+        try run(try MetadataCommand(decoding: MetadataCommand.remote(command).encode()))
+        #expect(ClusterImage(snapshot: image.snapshotRecords, at: image.lastOffset) == image)
+    }
+
+    fileprivate mutating func upload(to end: Offset, in epoch: LeaderEpoch = 0, after previous: ObjectName?)
+        throws -> ObjectName
+    {
+        var manifest = RemoteLogState.Manifest(
+            name: ObjectName(
+                history: .zero, metadataOffset: image.lastOffset.value, leaderEpoch: epoch, nonce: 1),
+            isBackup: false)
+        manifest.end = end
+        try remote(.commit(try key("t"), epoch, previous: previous, RemoteLogState(manifest: manifest)))
+        return manifest.name
+    }
+
+    fileprivate mutating func attempt(upTo last: RestoreSchedule.Phase) throws -> RestoreSchedule.Point {
+        try remote(.beginPoint(nonce: UInt64(image.lastOffset.value)))
+        let point = try #require(image.remote.schedule.attempt)
+        while let phase = image.remote.schedule.phase, phase != last {
+            try remote(.completePhase(id: point.id, phase, image.remote.schedule.pending[0], nil))
+        }
+        return point
+    }
+}
+
+struct RemoteControllerTests {
+    @Test func `tiering needs its level and a store`() throws {
+        var (old, plain) = try (Cluster.tiered(level: .znodeImport), Cluster.tiered(properties: [:]))
+        #expect(try old.createTiered() == .unsupportedVersion && plain.createTiered() == .invalidConfig)
+        #expect(throws: MetadataError.self) { try old.remote(.beginPoint(nonce: 1)) }
+        try old.create(NewTopic(name: "other"))
+        try old.run(.deleteTopics([.name("other")]))
+        #expect(old.image.remote.snapshotRecords.isEmpty)
+    }
+
+    @Test(arguments: [
+        ["local.retention.ms": "11", "retention.ms": "10"],
+        ["local.retention.bytes": "-1", "retention.bytes": "10"],
+        ["local.retention.ms": "5", "remote.log.copy.disable": "true"],
+        ["cleanup.policy": "compact", "remote.log.copy.disable": "true"],
+    ])
+    func `contradictory configs are refused`(configs: [String: String]) throws {
+        var cluster = try Cluster.tiered()
+        #expect(
+            try cluster.createTiered(configs.map { ($0, $1) }) == .invalidConfig
+                && cluster.createTiered() == nil)
+    }
+
+    @Test func `an upload needs the current leader epoch and manifest, and keeps a trim`() throws {
+        var cluster = try Cluster.tiered()
+        try cluster.createTiered()
+        let (key, first) = try (cluster.key("t"), cluster.upload(to: 10, after: nil))
+        #expect(throws: MetadataError.self) { try cluster.upload(to: 20, after: nil) }
+        try cluster.remote(.trim(key, 0, start: 4))
+        try cluster.fence(1)
+        #expect(throws: MetadataError.self) { try cluster.upload(to: 20, after: first) }
+        _ = try cluster.upload(to: 30, in: 1, after: first)
+        #expect(cluster.image.remote[key]?.start == 4 && cluster.image.remote[key]?.end == 30)
+        try cluster.remote(.trim(key, 1, start: 30))
+        #expect(cluster.image.remote[key] == RemoteLogState(start: 30))
+    }
+
+    @Test func `a leader change fails a restore point that is taking its offsets`() throws {
+        var cluster = try Cluster.tiered()
+        try cluster.createTiered()
+        _ = try cluster.attempt(upTo: .data)
+        try cluster.fence(1)
+        #expect(cluster.image.remote.schedule.phase == nil && cluster.image.remote.schedule.problem != nil)
+    }
+
+    @Test func `a cluster tells its own failed attempts from a clone's points`() throws {
+        var cluster = try Cluster.tiered()
+        var names: [String] = []
+        for _ in 0..<20 {
+            let point = try cluster.attempt(upTo: .writing)
+            try cluster.remote(.failPoint(id: point.id, reason: "timeout", isForked: false))
+            names.append(point.name)
+            let schedule = cluster.image.remote.schedule
+            #expect(
+                names.allSatisfy { !schedule.isForeign($0) }
+                    && schedule.isForeign(sortableText(point.id + 1) + "-" + String(point.nonce, radix: 16)))
+        }
+    }
+
+    @Test func `an interrupted restore can be repeated, and a recovery gives up its sources`() throws {
+        var cluster = try Cluster.tiered()
+        let id = UUID128(high: 5, low: 6)
+        let state = PartitionState(
+            replicas: [7, 8, 9], directories: [.zero, .zero, .zero], isr: [], leader: .none)
+        let records: [MetadataRecord] = [
+            .remote(.source(RemoteSource(history: id, url: nil, point: "p"))),
+            .topicCreated(id, name: "old", at: 0),
+            .partitionCreated(TopicIDPartition(topic: id, partition: 0), state),
+        ]
+        try cluster.remote(.restore(id, records, isLast: false))
+        #expect(try cluster.createTiered() == .policyViolation)
+        #expect(throws: MetadataError.self) { try cluster.remote(.restore(.zero, [], isLast: true)) }
+        try cluster.remote(.restore(id, records, isLast: true))
+        #expect(try cluster.partition("old").replicas.sorted() == [1, 2] && cluster.createTiered() == nil)
+        try cluster.remote(.ownSources)
+        cluster.append(cluster.image.remote.records(leaving: .zero))
+        #expect(cluster.image.remote.sources.map(\.isOwned) == [false, false])
+    }
+}

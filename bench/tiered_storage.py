@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""Measures tiered storage against MinIO, with a delay added to each request, and prints Markdown.
+
+    .venv/bin/python bench/tiered_storage.py NEEDLETAIL [--only read produce move segments]
+
+Run it on an idle machine. The bucket is in /dev/shm, because a real store does not share the brokers' disk.
+"""
+
+import argparse
+import json
+import os
+import random
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Interop"))
+from broker import binary, eventually
+from cluster import Cluster, metric
+from object_store import Bucket, fault_proxy, s3_server
+from share_workers import now_ms
+from tiering import EARLIEST_LOCAL, fetch, offset, wait_evicted
+from wire import Connection, batch
+
+MEMORY = Path("/dev/shm")
+KEPT = {"remote.storage.enable": "true"}
+EVICTED = KEPT | {"local.retention.bytes": "0", "file.delete.delay.ms": "0"}
+RECORDS_PER_GB = 10**9 // 1024
+
+
+def properties(url: str) -> dict[str, Any]:
+    return {"remote.log.storage.system.enable": "true", "remote.storage.url": url,
+            "remote.log.manager.task.interval.ms": 1000, "log.retention.check.interval.ms": 1000}
+
+
+@contextmanager
+def on_s3(brokers: int, delay_ms: float) -> Iterator[tuple[Cluster, Bucket]]:
+    """The bucket's requests are delayed too."""
+    with s3_server(MEMORY) as bucket, fault_proxy(bucket, delay_ms / 1000) as proxy, tempfile.TemporaryDirectory() as directory:
+        os.environ.update(bucket.environment(proxy))
+        with closing(Cluster(Path(directory), brokers, properties(bucket.url("bench")))) as cluster:
+            yield cluster.start(), Bucket(proxy.port)
+
+
+def bench(cluster: Cluster, command: str, topic: str, *options: str) -> dict[str, Any]:
+    words = [binary(), "bench", command, "-b", cluster.servers[0].bootstrap, "--topic", topic, "--json=-", *options]
+    return dict(json.loads(subprocess.run(words, check=True, capture_output=True).stdout))
+
+
+def fill(cluster: Cluster, topic: str, gigabytes: float, config: dict[str, str]) -> None:
+    cluster.create(topic, [[1]], config)
+    bench(cluster, "produce", topic, "--record-size=1024", "--batch-bytes=128KiB", f"--records={int(gigabytes * RECORDS_PER_GB)}")
+    time.sleep(2)
+    eventually(lambda: metric(cluster.servers[0], "broker_remote_upload_lag_bytes") < 9 << 20, timeout=600, every=1)
+    if config == EVICTED:
+        wait_evicted(cluster, topic)
+    os.sync()
+
+
+def restart(cluster: Cluster) -> float:
+    cluster.stop()
+    began = time.monotonic()
+    cluster.start()
+    return time.monotonic() - began
+
+
+def measure_read(options: argparse.Namespace) -> None:
+    with on_s3(1, options.delay_ms) as (cluster, bucket):
+        server, rates = cluster.servers[0], list[tuple[float, float]]()
+        fill(cluster, "history", 3, EVICTED)
+        keys = [key for key in bucket.list("bench/") if key.endswith(".log")]
+        restart(cluster)
+        for _ in range(options.rounds):
+            began = time.monotonic()
+            with ThreadPoolExecutor(16) as pool:
+                total = sum(pool.map(lambda key: len(bucket.get(key)), keys * 2))
+            direct = total / 1e6 / (time.monotonic() - began)
+            rates.append((bench(cluster, "consume", "history", "--duration=10s")["mbPerSecond"], direct))
+        consumed, direct = map(statistics.median, zip(*rates, strict=True))
+        print(f"One consumer: {consumed:.0f} MB/s, {consumed / direct:.0%} of 16 parallel downloads ({direct:.0f} MB/s); "
+              f"peak broker memory {server.peak_resident_bytes() / 1e6:.0f} MB.")
+        waits = []
+        for _ in range(15):
+            restart(cluster)
+            began = time.monotonic()
+            if not fetch(server, {("history", 0): random.randrange(3 * RECORDS_PER_GB)})[0]["records"]:
+                raise SystemExit("a remote read returned no records")
+            waits.append((time.monotonic() - began) * 1000)
+        print(f"First record at a random offset, with an empty cache: median {statistics.median(waits):.0f} ms, maximum {max(waits):.0f} ms.")
+
+
+def measure_produce(options: argparse.Namespace) -> None:
+    with on_s3(3, options.delay_ms) as (cluster, _), ThreadPoolExecutor() as pool:
+        fill(cluster, "history", 1, EVICTED)
+        load = ["--create-topic", "--delete-topic", "--topic-config=file.delete.delay.ms=0", "--partitions=12", "--producers=4",
+                "--like-client", "--record-size=1024", "--warmup=3s", "--duration=12s"]
+        rate = int(bench(cluster, "produce", "load", *load)["mbPerSecond"] / 2)
+        # Unlimited, the reader and the store would take all the cores that they share with the brokers.
+        cluster.tool("config", "set", "--cluster", f"remote.log.manager.fetch.max.bytes.per.second={rate * 10**6}")
+        plain, tiered = list[float](), list[float]()
+        for _round in range(options.rounds):
+            os.sync()
+            plain.append(bench(cluster, "produce", "load", *load, f"--rate={rate}MB")["latencyMs"]["p99"])
+            os.sync()
+            reader = pool.submit(bench, cluster, "consume", "history", "--duration=15s")
+            result = bench(cluster, "produce", "load", *load, f"--rate={rate}MB", "--topic-config=remote.storage.enable=true")
+            tiered.append(result["latencyMs"]["p99"])
+            read = reader.result()["mbPerSecond"]
+        print(f"Produce p99 at {rate} MB/s, by round: {plain} ms without tiering, {tiered} ms with uploads and a reader "
+              f"at {read:.0f} MB/s; ratio of the medians {statistics.median(tiered) / statistics.median(plain):.2f}.")
+
+
+def measure_move(options: argparse.Namespace) -> None:
+    with on_s3(2, options.delay_ms) as (cluster, _):
+        for topic, config in ("tiered", KEPT), ("plain", {}):
+            fill(cluster, topic, 5, config)
+            began = time.monotonic()
+            cluster.tool("topic", "reassign", topic, "--replicas", 2)
+            while cluster.topics()[topic][0].replicas != [2]:
+                time.sleep(0.02)
+            print(f"Moving a {topic} partition of 5 GB: {time.monotonic() - began:.2f} s.")
+
+
+def measure_segments(options: argparse.Namespace) -> None:
+    """Each record rolls a segment. The store is a directory, since the delay only makes filling it slower."""
+    partitions, step = 10, 100
+    count, first = options.segments // partitions, now_ms() - 3_600_000
+    with tempfile.TemporaryDirectory(dir=MEMORY) as directory:
+        often = {"log.retention.check.interval.ms": 100, "replica.high.watermark.checkpoint.interval.ms": 100}
+        with closing(Cluster(Path(directory), 1, properties(f"file://{directory}/bucket") | often)) as cluster:
+            server = cluster.start().servers[0]
+            cluster.create("t", [[1]] * partitions, EVICTED | {"segment.ms": "1"})
+            empty = statistics.median(restart(cluster) for _ in range(9))
+            with Connection(server.address, timeout=60) as connection:
+                for number in range(count):
+                    records = batch([b"value"], timestamp=first + 2 * number)
+                    if any(connection.produce("t", partition, records, acks=1)[0] for partition in range(partitions)):
+                        raise SystemExit("a record was refused")
+                    while number % step == 0 and offset(cluster, "t", EARLIEST_LOCAL) < number - 3 * step:
+                        time.sleep(0.05)
+            wait_evicted(cluster, "t")
+            full = statistics.median(restart(cluster) for _ in range(9))
+            started = server.resident_bytes()
+            for _ in range(10_000):
+                fetch(server, {("t", random.randrange(partitions)): random.randrange(count)})
+            print(f"{metric(server, 'broker_remote_log_segments'):,.0f} remote segments: a start takes {full * 1000:.0f} ms "
+                  f"({empty * 1000:.0f} ms without) and {started / 1e6:.0f} MB, at most {server.peak_resident_bytes() / 1e6:.0f} MB "
+                  "after 10,000 random reads.")
+
+
+def main() -> None:
+    parts = {"read": measure_read, "produce": measure_produce, "move": measure_move, "segments": measure_segments}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("needletail", type=Path, help="a release build")
+    parser.add_argument("--only", nargs="+", choices=parts, default=list(parts))
+    parser.add_argument("--delay-ms", type=float, default=30)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--segments", type=int, default=1_000_000)
+    options = parser.parse_args()
+    os.environ["NEEDLETAIL"] = str(options.needletail.resolve())
+    for name in options.only:
+        parts[name](options)
+
+
+if __name__ == "__main__":
+    main()
