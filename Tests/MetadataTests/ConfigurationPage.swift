@@ -15,6 +15,7 @@ enum ConfigurationPage {
         ),
         ("storage", ["log.", "cordoned.", "num.recovery."]),
         ("compaction", ["log.cleaner."]),
+        ("tiering", ["remote."]),
         ("replication", ["replica.", "leader.", "follower.", "auto.leader."]),
         ("quorum", ["controller.", "metadata.", "broker.", "clock."]),
         ("topic-defaults", ["num.partitions", "default.", "auto.create.", "delete.topic."]),

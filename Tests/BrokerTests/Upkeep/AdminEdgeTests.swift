@@ -86,8 +86,8 @@ struct AdminEdgeTests {
     @Test func `what takes effect later says so`() throws {
         let harness = try BrokerHarness()
         try harness.createTopic("t")
-        let configs = try harness.describe(2, "t", ["remote.storage.enable", "retention.ms"]).configs
-        #expect(configs.first { $0.name == "remote.storage.enable" }?.documentation?.contains("without effect in this version") == true)
+        let configs = try harness.describe(2, "t", ["remote.copy.lag.ms", "retention.ms"]).configs
+        #expect(configs.first { $0.name == "remote.copy.lag.ms" }?.documentation?.contains("without effect in this version") == true)
         #expect(configs.first { $0.name == "retention.ms" }?.documentation?.contains("without effect") == false)
     }
 

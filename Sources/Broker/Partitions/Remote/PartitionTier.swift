@@ -37,13 +37,23 @@ package struct PartitionTier {
         partition.standing.withLock { $0.tier.holdsCompaction = holds }
     }
 
+    /// Whether the leader epoch of the last upload proves that the local records up to it are the committed ones.
+    package var matchesUploads: Bool {
+        guard let manifest = log?.manifest, let history = partition.reader?.history else { return false }
+        return history.epoch(at: min(history.endOffset, manifest.end) + -1) == manifest.lastEpoch
+    }
+
     /// A follower applies its own local retention, so that a new replica which leads does not empty the others.
     /// That needs the certainty that its records before the leader's start are the committed ones.
     package func noteLeaderStart(_ start: Offset) {
+        let matches = matchesUploads
         partition.standing.withLock { standing in
             guard standing.tier.hasRemoteRecords, start > standing.tier.log?.start ?? 0,
-                standing.highWatermark >= start,
-                standing.isInSync || standing.uncleanEpoch == nil && standing.unverifiedEpoch == nil
+                standing.reader?.endOffset ?? 0 >= start,
+                matches
+                    || standing.highWatermark >= start
+                        && (standing.isInSync
+                            || standing.uncleanEpoch == nil && standing.unverifiedEpoch == nil)
             else { return }
             standing.tier.leaderStart = start
         }

@@ -31,7 +31,7 @@ final class UploadSkipper {
             return max(leaderStart, log.evictableEnd) > log.start && attempts[partition.key] != .some(end)
         }
         return log.evictableEnd > log.start && log.evictableEnd >= end && attempts[partition.key] == nil
-            && !isInSync()
+            && !isInSync() && !partition.tier.matchesUploads
     }
 
     /// - Parameter completion: receives nil if the bucket does not help.
