@@ -131,7 +131,7 @@ let modules: [Module] = [
          uses: ["ObjectStores", "Vocabulary", "CLinux", "CEvent", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host"],
          packages: ["Logging"]),
 
-    Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
+    Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
                                     "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication"],
          packages: ["HashTreeCollections"]),
 

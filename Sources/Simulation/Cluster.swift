@@ -24,6 +24,8 @@ package final class Cluster {
     var compaction: CompactionWorkload?
     /// Nil in runs without share groups.
     var shares: ShareWorkload?
+    /// Nil in runs without tiered storage.
+    var store: SimulatedStore?
     /// Nil in runs without ACL changes.
     var access: AccessWorkload?
     /// Empty outside the liveness mode.
@@ -136,6 +138,7 @@ package final class Cluster {
         case .client(let number) where number >= StickySession.firstHost: stickySessions[number - StickySession.firstHost].tick()
         case .client(let number): clients[number - 1].clockRang()
         case .fault(let fault): onFault?(fault)
+        case .timer(let id): world.fire(timer: id)
         case .inspect:
             for node in nodes { node.probe?.checkInvariants() }
             partitionChecker.look(at: nodes, world: world)

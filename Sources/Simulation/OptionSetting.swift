@@ -63,7 +63,22 @@ package struct OptionSetting {
         all["filePrefix"] = plain(\.faults.operations.filePrefix)
         all["fileSuffix"] = plain(\.faults.operations.fileSuffix)
         return all.merging(workloadSetters) { first, _ in first }.merging(shareSetters) { first, _ in first }
-            .merging(livenessSetters) { first, _ in first }
+            .merging(livenessSetters) { first, _ in first }.merging(tieringSetters) { first, _ in first }
+    }
+
+    private static var tieringSetters: [String: Setter] {
+        var all: [String: Setter] = [:]
+        all["objectStore"] = plain(\.store.isEnabled)
+        all["storeFaults"] = { $1 == "none" ? $0.store.faults.removeAll() : list(\.store.faults)(&$0, $1) }
+        all["storeLatencyMs"] = number(\.store.latencyMs, min: 1)
+        all["tiering"] = { $1 == "true" ? $0.enableTiering() : nil }
+        all["tieredTopics"] = list(\.tiering.topics)
+        all["tieredTransactors"] = number(\.tiering.transactionalProducers)
+        all["tieredPauseMs"] = number(\.tiering.pauseMs, min: 1)
+        all["lastingOutage"] = plain(\.tiering.hasLastingOutage)
+        all["restore"] = setter(\.tiering.restore, parse: TieringOptions.Restore.init)
+        all["restoredBrokers"] = number(\.tiering.restoredBrokers, min: 1)
+        return all
     }
 
     /// Each of these turns the liveness mode on.

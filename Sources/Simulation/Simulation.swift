@@ -20,6 +20,7 @@ package final class Simulation {
         package let access: AccessCoverage?
         /// Nil outside the liveness mode.
         package let gaps: ProgressGaps?
+        package let tiering: TieringCoverage
         package let happenings: Int
         package let virtualMs: Int64
         /// Parts of the history that were too entangled to decide.
@@ -49,6 +50,7 @@ package final class Simulation {
         options.faults.electionTimeoutMs = options.electionTimeoutMs
         options.faults.rotting = Array(options.faults.rotting.filter { $0 <= options.voters }.prefix((options.voters - 1) / 2))
         options.dropFaultsThatExcludeShares()
+        options.fitStore()
         options.fitOperatorFaults()
         options.fitSeparateControllers()
         options.fitCompaction()
@@ -68,14 +70,19 @@ package final class Simulation {
 
     package func run() -> Result {
         comeUp()
-        goWrong()
-        comeToOrder()
-        finish()
+        var tiering = TieringCoverage()
+        if options.tiering.isEnabled, let store = cluster.store {
+            tiering = TieringScenario(Operator(cluster: cluster, background: plan, simulation: options), store: store).run()
+        } else {
+            goWrong()
+            comeToOrder()
+            finish()
+        }
         return Result(
             seed: seed, options: options, digest: world.digest, failure: world.failure,
             counters: cluster.workload.counters, kafka: cluster.kafka.counters,
             compaction: cluster.compaction?.coverage ?? [:], shares: cluster.shares?.coverage,
-            queueChanges: cluster.shares?.changeCoverage, access: cluster.access?.checker.coverage, gaps: gaps, happenings: world.happenings,
+            queueChanges: cluster.shares?.changeCoverage, access: cluster.access?.checker.coverage, gaps: gaps, tiering: tiering, happenings: world.happenings,
             virtualMs: world.now.nanoseconds / 1_000_000, undecided: undecided, trace: world.trace.lines)
     }
 
@@ -120,6 +127,7 @@ package final class Simulation {
         settleGroup()
         settleTransactions()
         cluster.shares?.drainAndCheck()
+        if cluster.store != nil { cluster.awaitRestorePoint() }
         if cluster.workload.counters.expired > expired {
             world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) expired")
         }

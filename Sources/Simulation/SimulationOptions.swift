@@ -37,6 +37,8 @@ package struct SimulationOptions: Sendable {
     /// Brokers and Kafka clients authenticate by SASL, there is an authorizer, and ACLs change during the run.
     package var isSecured: Bool = false
     package var liveness = LivenessOptions()
+    var store: StoreOptions = StoreOptions()
+    var tiering: TieringOptions = TieringOptions()
     /// Further broker properties.
     package var properties: [String: String] = [:]
 
@@ -86,6 +88,7 @@ package struct SimulationOptions: Sendable {
         workload.shares = ShareOptions.drawn(from: &chance)
         if seed % 13 == 10 { enableShares() }
         liveness = LivenessOptions.drawn(seed: seed, from: &chance)
+        (store, tiering) = (StoreOptions.drawn(from: &chance), TieringOptions.drawn(from: &chance))
     }
 
     var brokerRoleCount: Int { hasSeparateControllers ? brokers - voters : brokers }
@@ -97,6 +100,7 @@ package struct SimulationOptions: Sendable {
         (faultyMs, electionTimeoutMs, snapshotBytes, syncMicroseconds) = (3000, 300, 20 << 20, 200...2000)
         (coldReadPercent, preemptOnceIn, restartWaitMs, startsAtInitialVersion) = (0, 0, 0, false)
         isSecured = false
+        (store, tiering) = (StoreOptions(), TieringOptions())
         (workload.clients, workload.napOnceIn) = (0, 0)
         (workload.kafka.topics, workload.kafka.replicas) = (1, 3)
         (workload.kafka.deletes, workload.kafka.moves, workload.kafka.altersConfigs) = (false, false, false)
@@ -123,6 +127,8 @@ package struct SimulationOptions: Sendable {
             + (hasSeparateControllers ? ", separate controllers" : "")
             + (isSecured ? ", secured" : "") + (workload.compaction.isEnabled ? ", \(workload.compaction)" : "")
             + (workload.shares.isEnabled ? ", \(workload.shares)" : "")
-            + liveness.descriptionIfEnabled
+            + liveness.descriptionIfEnabled + tieringDescription
     }
+
+    private var tieringDescription: String { (store.isEnabled ? ", \(store)" : "") + (tiering.isEnabled ? ", \(tiering)" : "") }
 }

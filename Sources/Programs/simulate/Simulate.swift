@@ -67,6 +67,7 @@ struct Simulate: ParsableCommand {
         if tally.compaction != CompactionCoverage() { print("compacted topics: \(tally.compaction)") }
         if tally.shares != ShareCoverage() { print("share groups: \(tally.shares)") }
         if tally.queueChanges != QueueChangeCoverage() { print("changes to queues: \(tally.queueChanges)") }
+        if tally.tiering != TieringCoverage() { print("tiered storage: \(tally.tiering)") }
         if tally.gaps != ProgressGaps() { print("longest gaps in ms: \(tally.gaps)") }
         print(tally.line)
         if !tally.failed.isEmpty {
@@ -185,6 +186,7 @@ private struct Tally {
     var compaction = CompactionCoverage()
     var shares = ShareCoverage()
     var queueChanges = QueueChangeCoverage()
+    var tiering: TieringCoverage = TieringCoverage()
     var gaps = ProgressGaps()
 
     mutating func add(_ result: Simulation.Result) {
@@ -199,6 +201,7 @@ private struct Tally {
         for coverage in result.compaction.values { compaction.add(coverage) }
         if let coverage = result.shares { shares.add(coverage) }
         if let coverage = result.queueChanges { queueChanges.add(coverage) }
+        tiering.add(result.tiering)
         if let longest = result.gaps { gaps.merge(longest) }
         if result.failure != nil { failed.append(result.seed) }
     }

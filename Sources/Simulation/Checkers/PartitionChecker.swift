@@ -11,7 +11,7 @@ import Vocabulary
 /// - One leader per epoch.
 /// - Below what anybody took for committed, all replicas have the same bytes, for good.
 /// - Who is in sync has all of that; a follower has it on stable storage.
-/// - No replica truncates committed records: the simulator has no unclean elections.
+/// - No replica truncates committed records. The one topic with unclean elections is left to its clients.
 struct PartitionChecker {
     /// A committed batch, and who showed it first.
     private struct Batch {
@@ -54,7 +54,7 @@ struct PartitionChecker {
             guard let topology = node.topology else { continue }
             if topology.image.lastOffset > newest?.lastOffset ?? -1 { newest = topology.image }
             replicas += Self.partitions(of: topology).map { (node, $0) }
-            if node.committedRecordsTruncated > 0 {
+            if node.committedRecordsTruncated > 0, !node.mayTruncateCommitted {
                 world.fail("committed records are not truncated", "broker \(node.number) truncated \(node.committedRecordsTruncated)")
             }
         }
@@ -62,6 +62,8 @@ struct PartitionChecker {
         for (node, partition) in replicas where isInSync(partition, on: node) {
             let end = partition.place?.durable ?? partition.logEnd
             guard let committed = highest[partition.key], end < committed else { continue }
+            // The replicas of a restored partition begin empty.
+            if committed <= newest?.remote[partition.key].map({ max($0.restoredEnd, $0.manifest == nil && end == 0 ? $0.start : 0) }) ?? 0 { continue }
             world.fail(
                 "in-sync replicas have every committed record",
                 "\(partition.id) ends at \(partition.logEnd) (durably at \(end)) on broker \(node.number), and \(committed) was committed")
@@ -122,7 +124,8 @@ struct PartitionChecker {
     }
 
     private static func partitions(of topology: Topology) -> [Partition] {
-        topology.byID.values.flatMap { $0.partitions.compactMap { $0 } }.filter { $0.offlineReason == nil }.sorted { $0.key < $1.key }
+        topology.byID.values.flatMap { $0.partitions.compactMap { $0 } }
+            .filter { $0.offlineReason == nil && $0.id.topic != TieringOptions.Topic.unclean.name }.sorted { $0.key < $1.key }
     }
 
     private mutating func look(at partition: Partition, on node: SimulatedNode, _ world: World) {
@@ -158,8 +161,8 @@ struct PartitionChecker {
     ) {
         guard let disk = partition.disk.disk as? SimulatedDisk else { invariantFailed("\(partition.id) is not on a simulated disk") }
         let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
-        // Of the topics that are compared, only this one has its records deleted.
-        let deletedEnd = partition.id.topic == ShareOptions.Topic.expiring.name ? partition.reader?.startOffset.value ?? 0 : 0
+        // Of the topics that are compared, only these have their records deleted.
+        let deletedEnd = partition.id.topic == ShareOptions.Topic.expiring.name || partition.tier.isTiered ? partition.reader?.startOffset.value ?? 0 : 0
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }
             guard let bytes = disk.bytes(of: segment) else { return }

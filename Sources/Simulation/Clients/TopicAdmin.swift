@@ -25,6 +25,11 @@ struct TopicAdmin {
         var topic = CreateTopicsRequest.CreatableTopic()
         (topic.name, topic.numPartitions) = (name, partitions)
         topic.replicationFactor = Int16(min(replicas.upperBound, cluster.brokerNodes.count))
+        var configs = Array(configs)
+        // The dead-letter topics have no retention of their own, and are read from their local logs.
+        if let store = cluster.store, let retention = configs.first(where: { $0.key == "retention.ms" }) {
+            configs += store.options.topicConfigs(retentionMs: Int64(retention.value) ?? -1)
+        }
         topic.configs = configs.map { name, value in
             var config = CreateTopicsRequest.CreatableTopicConfig()
             (config.name, config.value) = (name, value)

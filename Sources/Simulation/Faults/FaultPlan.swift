@@ -36,6 +36,7 @@ package final class FaultPlan {
     /// Begins the faults, or resumes them after `heal`.
     package func begin() {
         isOver = false
+        cluster.store?.beginFaults()
         scheduleNext()
         scheduleAbsence(afterMs: 0)
         if options.kinds.contains(where: \.isAimed) {
@@ -152,6 +153,7 @@ package final class FaultPlan {
         cluster.kafka.onProduce = nil
         world.note(.world, "HEALING")
         cluster.network.unblockAll()
+        cluster.store?.hold(nil)
         for node in cluster.nodes {
             node.syncLatency = node.usualSyncLatency
             for disk in node.disks {

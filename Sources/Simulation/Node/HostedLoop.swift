@@ -224,7 +224,7 @@ final class HostedLoop {
         case .log(let line): node.log(line)
         case .sync(let request): node.sync(request)
         case .writeBack: break
-        case .object(_, let mail): post(mail(.failure(.noStore)))
+        case .object(let request, let mail): node.send(request, mail)
         case .work(let request): node.work(request)
         case .up: node.cameUp()
         case .failed(let error): node.failed("\(error)")

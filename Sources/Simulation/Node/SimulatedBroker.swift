@@ -16,12 +16,14 @@ enum SimulatedBroker {
     static let clusterID = "simulated-cluster-0000"
 
     /// Builds the cluster that the options ask for: machines with formatted disks, clients, an operator. Nothing runs yet.
-    static func build(_ cluster: Cluster, _ options: SimulationOptions) {
+    static func build(_ cluster: Cluster, _ options: SimulationOptions, bucket: SimulatedBucket = SimulatedBucket()) {
+        if options.store.isEnabled { cluster.store = SimulatedStore(options.store, bucket: bucket, world: cluster.world) }
         if options.hasSeparateControllers { cluster.controllerOnlyCount = options.voters }
         for _ in 0..<options.brokers {
             cluster.addNode(disks: options.disks) { try boot($0, options, now: $1, seed: $2) }
         }
         for node in cluster.nodes {
+            node.store = cluster.store
             node.usualSyncLatency = options.syncMicroseconds
             node.preemption = (options.preemptOnceIn, options.preemptMaxMs)
             for (index, disk) in node.disks.enumerated() {
@@ -79,9 +81,12 @@ enum SimulatedBroker {
         }
         config.properties.merge(options.workload.shares.brokerProperties) { _, given in given }
         config.properties.merge(options.workload.compaction.brokerProperties) { _, given in given }
+        config.properties.merge(options.store.brokerProperties) { _, given in given }
+        config.properties.merge(options.tiering.brokerProperties) { _, given in given }
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
         if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = 10_000 }
+        config.remoteSizes = options.store.sizes
         config.dataLoops = options.dataLoops
         let address = node.network.addresses.address(ofBroker:)
         config.nodeID = BrokerID(Int32(node.number))

@@ -48,6 +48,9 @@ package final class SimulatedNode {
     var mayFail = true
     /// It was rolled back unnoticed, so it can be in an ISR without all committed records until a follower objects.
     var mayLackRecords = false
+    /// It has a replica of a partition with unclean elections.
+    var mayTruncateCommitted: Bool = false
+    var store: SimulatedStore?
     /// It runs on the metadata log from before a quorum recovery, which the checkers no longer follow.
     var hasOldHistory = false
     var preemption: (onceIn: Int, maxMs: Int64) = (0, 1)
@@ -324,6 +327,13 @@ package final class SimulatedNode {
         world.schedule(
             .synced(broker: number, life: life, sync: nextSync),
             afterMicroseconds: Int64.random(in: syncLatency, using: &diskChance))
+    }
+
+    func send(_ request: ObjectRequest, _ mail: @escaping (ObjectResult) -> Mail) {
+        guard let store else { return post(mail(.failure(.noStore))) }
+        store.submit(request, from: number) { [unowned self, life] result in
+            if life == self.life, state != .stopped { post(mail(result)) }
+        }
     }
 
     /// The pool's threads get to it some time.

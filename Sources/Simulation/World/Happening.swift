@@ -16,6 +16,8 @@ package enum Happening: Sendable {
     case fault(Fault)
     /// The checkers look at everything.
     case inspect
+    /// An action of `World.after` is due.
+    case timer(Int)
 
     func mix(into digest: inout Digest) {
         switch self {
@@ -37,6 +39,7 @@ package enum Happening: Sendable {
         case .fault(let fault):
             digest.mix(4 << 16)
             digest.mix("\(fault)".utf8)
+        case .timer(let id): digest.mix(7 << 32 | id)
         case .inspect: digest.mix(5 << 16)
         }
     }

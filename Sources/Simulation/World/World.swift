@@ -6,7 +6,7 @@ package import Vocabulary
 /// the others. All that happens goes into `digest`, so equal seeds must give equal digests.
 package final class World {
     package let seed: UInt64
-    package private(set) var now = Instant(nanoseconds: 0)
+    package private(set) var now: Instant
     package private(set) var digest = Digest()
     /// How many happenings there were.
     package private(set) var happenings = 0
@@ -22,8 +22,11 @@ package final class World {
     private var disks: SeededGenerator
 
     private var queue = EventQueue<Happening>()
+    private var timers: [Int: () -> Void] = [:]
+    private var timerCount: Int = 0
 
-    package init(seed: UInt64, brokers: Int) {
+    package init(seed: UInt64, brokers: Int, now: Instant = Instant(nanoseconds: 0)) {
+        self.now = now
         self.seed = seed
         trace = Trace(brokers: brokers)
         var root = SeededGenerator(seed: seed)
@@ -52,6 +55,14 @@ package final class World {
     package func schedule(_ happening: Happening, afterMicroseconds delay: Int64) {
         schedule(happening, at: Instant(nanoseconds: now.nanoseconds + max(0, delay) * 1000))
     }
+
+    func after(microseconds delay: Int64, _ action: @escaping () -> Void) {
+        timerCount += 1
+        timers[timerCount] = action
+        schedule(.timer(timerCount), afterMicroseconds: delay)
+    }
+
+    func fire(timer id: Int) { timers.removeValue(forKey: id)?() }
 
     /// Goes on to the next happening, if it is due before `end`; else to `end`.
     package func next(before end: Instant) -> Happening? {

@@ -1,0 +1,108 @@
+import Ports
+import Vocabulary
+
+/// One cluster's access to a bucket, with latency and faults. A request outlives the broker that sent it.
+final class SimulatedStore {
+    private static let timeoutMs: Int64 = 4000
+
+    let bucket: SimulatedBucket
+    let options: StoreOptions
+    private let world: World
+    private var chance: SeededGenerator
+    /// Without a broker, the fault affects all of them.
+    private var episode: (fault: StoreOptions.Fault?, broker: Int?, end: Instant) = (nil, nil, .distantFuture)
+    private var lateCount: Int = 0
+
+    init(_ options: StoreOptions, bucket: SimulatedBucket, world: World) {
+        (self.options, self.bucket, self.world) = (options, bucket, world)
+        chance = SeededGenerator(seed: world.seed ^ 0x5702_E000)
+    }
+
+    /// A failed request has yet to take effect.
+    var hasLateRequests: Bool { lateCount > 0 }
+
+    func beginFaults() { episode = (nil, nil, world.now) }
+
+    /// The fault lasts until the next call or `beginFaults`. Nil heals the store.
+    func hold(_ fault: StoreOptions.Fault?) { episode = (fault, nil, .distantFuture) }
+
+    func submit(_ request: ObjectRequest, from broker: Int, completion: @escaping (ObjectResult) -> Void) {
+        let fault = currentFault(of: broker)
+        let latencyMs = fault == .slow ? 600 : options.latencyMs
+        func fail(afterMicroseconds delay: Int64) {
+            world.after(microseconds: delay) {
+                completion(.failure(ObjectError(.unavailable, "simulated \(fault!)")))
+            }
+        }
+        switch fault {
+        case .outage: fail(afterMicroseconds: delay(upToMs: latencyMs))
+        case .throttle where chance.once(in: 3): fail(afterMicroseconds: delay(upToMs: 200))
+        case .hang:
+            if chance.once(in: 2) { applyLate(request, from: broker, withinMs: Self.timeoutMs) }
+            fail(afterMicroseconds: Self.timeoutMs * 1000)
+        case .lateWrite where chance.once(in: 3):
+            applyLate(request, from: broker, withinMs: chance.once(in: 2) ? latencyMs : Self.timeoutMs)
+            fail(afterMicroseconds: delay(upToMs: latencyMs))
+        default:
+            world.after(microseconds: delay(upToMs: latencyMs)) { [unowned self] in
+                let result = damage(apply(request, from: broker), of: request, by: fault)
+                world.after(microseconds: delay(upToMs: latencyMs)) { completion(result) }
+            }
+        }
+    }
+
+    private func delay(upToMs limit: Int64) -> Int64 { Int64.random(in: 100...limit * 1000, using: &chance) }
+
+    private func currentFault(of broker: Int) -> StoreOptions.Fault? {
+        if world.now >= episode.end {
+            let fault = episode.fault == nil ? options.faults.randomElement(using: &chance) : nil
+            let ms = Int64.random(in: 50...(fault == nil ? 3000 : 1500), using: &chance)
+            episode = (fault, chance.once(in: 3) ? broker : nil, world.now.adding(milliseconds: ms))
+            if let fault {
+                world.note(
+                    episode.broker.map(Place.broker) ?? .world, "store fault:", text: "\(fault) for \(ms) ms")
+            }
+        }
+        return episode.broker ?? broker == broker ? episode.fault : nil
+    }
+
+    private func applyLate(_ request: ObjectRequest, from broker: Int, withinMs: Int64) {
+        lateCount += 1
+        world.after(microseconds: delay(upToMs: withinMs)) { [unowned self] in
+            lateCount -= 1
+            _ = apply(request, from: broker)
+        }
+    }
+
+    private func apply(_ request: ObjectRequest, from broker: Int) -> ObjectResult {
+        switch request.operation {
+        case .put(let key, _): world.note(.broker(broker), "put", text: key)
+        case .delete(let keys): world.note(.broker(broker), "delete", text: keys.joined(separator: " "))
+        default: break
+        }
+        do {
+            return try bucket.apply(
+                request.operation, under: (request.url ?? options.url) + "/", pageKeys: options.pageKeys)
+        } catch {
+            world.fail(error.rule, error.details)
+            return .failure(ObjectError(.refused, error.details))
+        }
+    }
+
+    private func damage(_ result: ObjectResult, of request: ObjectRequest, by fault: StoreOptions.Fault?)
+        -> ObjectResult
+    {
+        guard let fault, case .get(let key, _) = request.operation, var bytes = try? result.get().bytes,
+            !bytes.isEmpty
+        else { return result }
+        let isDamaged = key.split(separator: "/").contains("topics") && key.utf8.reduce(0, ^) & 1 == 0
+        switch fault {
+        case .missingObjects where isDamaged: return .failure(ObjectError(.notFound, "\(key) is missing"))
+        case .corruptObjects where isDamaged, .corruptRead where chance.once(in: 3):
+            let index = Int.random(in: bytes.indices, using: &chance)
+            if chance.once(in: 4) { bytes.removeSubrange(index...) } else { bytes[index] ^= 1 }
+            return .success(ObjectResponse(bytes: bytes))
+        default: return result
+        }
+    }
+}

@@ -1,0 +1,49 @@
+import CommitLog
+import Messages
+import Records
+import Vocabulary
+
+/// The records that a consumer gets from consecutive fetches of one partition.
+struct FetchedRange {
+    let start: Int64
+    /// The consumer's position.
+    private(set) var end: Int64
+    private(set) var records: [(offset: Int64, record: KeyedRecord, isVisible: Bool)] = []
+
+    init(from offset: Int64) { (start, end) = (offset, offset) }
+
+    mutating func add(_ data: FetchResponse.PartitionData, isCompacted: Bool, scratch: CodecScratch)
+        throws(Violation)
+    {
+        var filter = AbortFilter(
+            (data.abortedTransactions ?? []).map {
+                AbortedTransaction(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
+            })
+        for batch in try StrictBatch.decodeAll(data.records ?? [], scratch: scratch) {
+            let (header, position) = (batch.header, end)
+            guard header.nextOffset > position, isCompacted || header.baseOffset <= position else {
+                throw Violation(
+                    "reads have no gaps",
+                    "the batch at \(header.baseOffset) is returned at position \(position)")
+            }
+            if batch.marker?.isCommit == false { filter.passAbortMarker(header) }
+            end = header.nextOffset
+            if batch.records.isEmpty { continue }
+            let isVisible = try !filter.skips(header)
+            records += batch.records.filter { $0.offset >= position }.map {
+                ($0.offset, $0.record, isVisible)
+            }
+        }
+    }
+}
+
+extension FetchRequest {
+    mutating func add(_ id: TopicPartition, from offset: Int64, maxBytes: Int32, leaderEpoch: LeaderEpoch) {
+        var partition = FetchPartition()
+        (partition.partition, partition.fetchOffset) = (id.partition, offset)
+        (partition.partitionMaxBytes, partition.currentLeaderEpoch) = (maxBytes, leaderEpoch.value)
+        if topics.last?.topic != id.topic { topics.append(FetchTopic()) }
+        topics[topics.count - 1].topic = id.topic
+        topics[topics.count - 1].partitions.append(partition)
+    }
+}

@@ -1,0 +1,115 @@
+import CommitLog
+import Messages
+import Metadata
+import Partitions
+import Records
+import Vocabulary
+
+/// Fetches from random offsets of all of a leader's tiered partitions, and looks up records by time.
+final class HistoryReader: ClientDriver {
+    private typealias Check = (FetchResponse.PartitionData) throws(Violation) -> Void
+
+    let pauseMs: Int = 60
+    private(set) var coverage: TieringCoverage = TieringCoverage()
+    private unowned let cluster: Cluster
+    private let logs: [TieredLog]
+    private let scratch: CodecScratch = CodecScratch()
+
+    private var world: World { cluster.world }
+
+    init(logs: [TieredLog], cluster: Cluster) { (self.logs, self.cluster) = (logs, cluster) }
+
+    func act(as client: KafkaClient) {
+        let readable = logs.filter { $0.end > 0 && $0.certainSince <= world.now }.compactMap { log in
+            cluster.leader(of: log.id).map { (log: log, leader: $0) }
+        }
+        guard let (chosen, leader) = readable.randomElement(using: &world.workload),
+            client.isConnected(to: leader.node.host)
+        else { return }
+        if chosen.topic != .compacted, world.workload.once(in: 3) {
+            return lookUp(in: chosen, at: leader, client)
+        }
+        var (request, checks) = (FetchRequest(), [TopicPartition: Check]())
+        (request.isolationLevel, request.minBytes, request.maxWaitMs) = (
+            world.workload.once(in: 3) ? 0 : 1, 1, Int32(world.random(0...400))
+        )
+        for (log, own) in readable where own.node === leader.node {
+            let offset = randomOffset(in: log)
+            request.add(log.id, from: offset, maxBytes: Int32(world.random(1...2000)), leaderEpoch: own.epoch)
+            checks[log.id] = makeCheck(
+                of: log, from: offset, on: own.node, readsCommitted: request.isolationLevel == 1)
+        }
+        client.ask(request, version: 12, at: leader.node.host, patienceMs: 2000) { [world] response in
+            for topic in response.responses {
+                for data in topic.partitions {
+                    let id = TopicPartition(topic: topic.topic, partition: data.partitionIndex)
+                    world.check("Fetch of \(id) from broker \(leader.node.number)") { () throws(Violation) in
+                        try checks[id]?(data)
+                    }
+                }
+            }
+        }
+    }
+
+    private func randomOffset(in log: TieredLog) -> Int64 {
+        Int64.random(
+            in: (world.workload.once(in: 2) ? 0 : max(0, log.end - 40))..<log.end, using: &world.workload)
+    }
+
+    private func makeCheck(
+        of log: TieredLog, from offset: Int64, on node: SimulatedNode, readsCommitted: Bool
+    ) -> Check {
+        let (sentAt, isDeleted) = (world.now, offset < log.acknowledgedStart)
+        let isRemote =
+            offset < node.topology?.topic(named: log.topicName)?.partition(log.partition)?.reader?.startOffset
+            .value ?? 0
+        return { [self] data throws(Violation) in
+            guard log.certainSince <= sentAt else { return }
+            if data.errorCode == ErrorCode.kafkaStorageError.rawValue { coverage.count(.storageError) }
+            if data.errorCode == ErrorCode.offsetOutOfRange.rawValue, !log.mayBeDeleted(offset) {
+                throw Violation("acknowledged records stay readable", "offset \(offset) is out of range")
+            }
+            guard data.errorCode == 0 else { return }
+            if isDeleted { throw Violation("deleted records stay deleted", "offset \(offset) can be read") }
+            var fetched = FetchedRange(from: offset)
+            try fetched.add(data, isCompacted: log.topic == .compacted, scratch: scratch)
+            try log.check(logStart: data.logStartOffset)
+            try log.check(fetched, readsCommitted: readsCommitted)
+            if !fetched.records.isEmpty { coverage.count(isRemote ? .remoteRead : .localRead) }
+            if isRemote, !fetched.records.allSatisfy(\.isVisible) { coverage.count(.remoteAbort) }
+        }
+    }
+
+    private func lookUp(in log: TieredLog, at leader: Cluster.Leader, _ client: KafkaClient) {
+        guard let time = log[randomOffset(in: log)]?.record.timestamp else { return }
+        let (wantsLargest, sentAt, knownEnd) = (world.workload.once(in: 4), world.now, log.end)
+        var partition = ListOffsetsRequest.ListOffsetsPartition()
+        (partition.partitionIndex, partition.currentLeaderEpoch, partition.timestamp) = (
+            log.partition, leader.epoch.value, wantsLargest ? -3 : time
+        )
+        var topic = ListOffsetsRequest.ListOffsetsTopic()
+        (topic.name, topic.partitions) = (log.topicName, [partition])
+        var request = ListOffsetsRequest()
+        (request.replicaId, request.topics, request.timeoutMs) = (-1, [topic], 1000)
+        client.ask(request, version: 10, at: leader.node.host, patienceMs: 2000) { [self] response in
+            guard let found = response.topics.first?.partitions.first, found.errorCode == 0,
+                log.certainSince <= sentAt
+            else { return }
+            coverage.count(.timeLookUp)
+            let (least, bound) =
+                wantsLargest
+                ? (found.timestamp + 1, knownEnd) : (time, found.offset < 0 ? knownEnd : found.offset)
+            let missed = (0..<bound).first {
+                log[$0]?.record.timestamp ?? .min >= least && !log.mayBeDeleted($0)
+            }
+            let isEarly = !wantsLargest && found.offset >= 0 && found.timestamp < time
+            guard
+                missed != nil || isEarly
+                    || log[found.offset]?.record.timestamp ?? found.timestamp != found.timestamp
+            else { return }
+            world.fail(
+                "a lookup by time finds the first match",
+                "\(log.id) at \(partition.timestamp): got \(found), missed offset \(missed ?? -1)")
+        }
+    }
+}

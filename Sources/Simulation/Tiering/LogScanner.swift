@@ -1,0 +1,58 @@
+import Messages
+import Records
+import Vocabulary
+
+/// Consumes a partition up to its high watermark, and retries as a consumer does.
+struct LogScanner {
+    private unowned let cluster: Cluster
+    private let client: BlockingClient
+    private let scratch: CodecScratch = CodecScratch()
+
+    init(cluster: Cluster) { (self.cluster, client) = (cluster, BlockingClient(cluster: cluster)) }
+
+    /// Begins again at the log start whenever that passes the position.
+    /// - Parameter end: an offset that the high watermark must reach.
+    func scan(_ log: TieredLog, from start: Int64 = 0, reaching end: Int64, readsCommitted: Bool = true)
+        -> FetchedRange
+    {
+        var fetched = FetchedRange(from: start)
+        cluster.require("a tiered partition can be read to its end", everyMs: 30) {
+            while let data = fetch(log.id, from: fetched.end, readsCommitted: readsCommitted) {
+                let position = fetched.end
+                if data.errorCode == ErrorCode.offsetOutOfRange.rawValue, let start = logStart(of: log.id),
+                    start > position
+                {
+                    fetched = FetchedRange(from: start)
+                }
+                cluster.world.check("Fetch of \(log.id)") { () throws(Violation) in
+                    try fetched.add(data, isCompacted: log.topic == .compacted, scratch: scratch)
+                }
+                if data.errorCode == 0, fetched.end >= max(end, data.highWatermark) { return nil }
+                if fetched.end == position { return "\(log.id) at \(position) of \(end): \(data)" }
+            }
+            return "\(log.id) at \(fetched.end): no response; \(cluster.standing)"
+        }
+        return fetched
+    }
+
+    private func fetch(_ id: TopicPartition, from offset: Int64, readsCommitted: Bool) -> FetchResponse
+        .PartitionData?
+    {
+        guard let leader = cluster.leader(of: id) else { return nil }
+        var request = FetchRequest()
+        (request.isolationLevel, request.minBytes, request.maxWaitMs) = (readsCommitted ? 1 : 0, 1, 200)
+        request.add(id, from: offset, maxBytes: 1 << 20, leaderEpoch: leader.epoch)
+        return client.call(request, version: 12, at: leader.node.host)?.responses.first?.partitions.first
+    }
+
+    private func logStart(of id: TopicPartition) -> Int64? {
+        var partition = ListOffsetsRequest.ListOffsetsPartition()
+        (partition.partitionIndex, partition.timestamp) = (id.partition, -2)
+        var topic = ListOffsetsRequest.ListOffsetsTopic()
+        (topic.name, topic.partitions) = (id.topic, [partition])
+        var request = ListOffsetsRequest()
+        (request.replicaId, request.topics) = (-1, [topic])
+        return client.call(request, version: 7, at: cluster.leader(of: id)?.node.host)?.topics.first?
+            .partitions.first?.offset
+    }
+}

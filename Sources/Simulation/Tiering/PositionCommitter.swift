@@ -1,0 +1,31 @@
+import Messages
+import Vocabulary
+
+/// Keeps a group's position at the last acknowledged record of one partition.
+final class PositionCommitter: ClientDriver {
+    static let group: String = "tail"
+
+    let pauseMs: Int = 40
+    let log: TieredLog
+    private let coordinator: CoordinatorConnection = CoordinatorConnection(.group, key: group)
+    private var commits: [(offset: Int64, confirmedAtMs: Int64)] = [(-1, 0)]
+
+    init(log: TieredLog) { self.log = log }
+
+    /// Whether the group may have had the position at that time or later. An unconfirmed commit can apply at any time.
+    func mayHave(_ offset: Int64, sinceMs time: Int64) -> Bool {
+        commits.last { $0.confirmedAtMs < time }?.offset == offset
+            || commits.contains { $0.offset == offset && $0.confirmedAtMs >= time }
+    }
+
+    func act(as client: KafkaClient) {
+        guard log.end != commits.last?.offset else { return }
+        let request = OffsetCommitRequest(
+            group: Self.group, topic: log.topicName, partition: log.partition, offset: log.end)
+        let isSent = coordinator.ask(request, version: 8, client) { [self, world = client.world] response in
+            guard response.topics.first?.partitions.first?.errorCode == 0 else { return coordinator.forget() }
+            commits[commits.count - 1].confirmedAtMs = world.wallClockMs
+        }
+        if isSent { commits.append((log.end, .max)) }
+    }
+}
