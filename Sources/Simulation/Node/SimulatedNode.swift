@@ -51,6 +51,7 @@ package final class SimulatedNode {
     /// It has a replica of a partition with unclean elections.
     var mayTruncateCommitted: Bool = false
     var store: SimulatedStore?
+    var didLog: ((_ message: String) -> Void)?
     /// It runs on the metadata log from before a quorum recovery, which the checkers no longer follow.
     var hasOldHistory = false
     var preemption: (onceIn: Int, maxMs: Int64) = (0, 1)
@@ -309,6 +310,7 @@ package final class SimulatedNode {
 
     func log(_ line: LogLine) {
         guard line.level != .debug else { return }
+        didLog?(line.message)
         let fields = line.fields.map { "\($0.key)=\($0.value)" }.joined(separator: " ")
         world.note(place, "log:", text: fields.isEmpty ? line.message : line.message + " " + fields)
     }

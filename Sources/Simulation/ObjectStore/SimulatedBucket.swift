@@ -1,8 +1,26 @@
 import Ports
+import RemoteLog
 
 /// The objects of a bucket, which several clusters can share.
 final class SimulatedBucket {
     private var objects: [String: [UInt8]] = [:]
+    /// The highest metadata offset of a manifest in each directory.
+    private var manifestOffsets: [String: Int64] = [:]
+    /// Written after a newer manifest, or after their request had failed. Only an occasional full listing finds these.
+    private var lateKeys: Set<String> = []
+
+    /// `TOPIC_ID/PARTITION` for a partition's object.
+    static func directory(of key: String) -> String {
+        key.split(separator: "/").suffix(3).dropLast().joined(separator: "/")
+    }
+
+    func timelySegments(in directory: String) -> [(key: String, bytes: Int64)] {
+        keys { $0.hasSuffix(".log") && !lateKeys.contains($0) && Self.directory(of: $0) == directory }.map {
+            ($0, Int64(objects[$0]!.count))
+        }
+    }
+
+    func markLate(_ key: String) { lateKeys.insert(key) }
 
     func keys(where isWanted: (String) -> Bool) -> [String] { objects.keys.filter(isWanted).sorted() }
 
@@ -18,6 +36,12 @@ final class SimulatedBucket {
             return .success(
                 ObjectResponse(bytes: range.map { Array(bytes[$0.clamped(to: bytes.indices)]) } ?? bytes))
         case .put(let key, let bytes):
+            let (directory, offset) = (Self.directory(of: key), BucketLayout.offset(in: key) ?? 0)
+            if offset < manifestOffsets[directory] ?? 0 {
+                markLate(root + key)
+            } else if key.hasSuffix(".manifest") {
+                manifestOffsets[directory] = offset
+            }
             if let old = objects.updateValue(bytes, forKey: root + key), old != bytes,
                 !key.split(separator: "/").contains("leases")
             {

@@ -68,6 +68,7 @@ final class SimulatedStore {
 
     private func applyLate(_ request: ObjectRequest, from broker: Int, withinMs: Int64) {
         lateCount += 1
+        if case .put(let key, _) = request.operation { bucket.markLate("\(options.url)/\(key)") }
         world.after(microseconds: delay(upToMs: withinMs)) { [unowned self] in
             lateCount -= 1
             _ = apply(request, from: broker)

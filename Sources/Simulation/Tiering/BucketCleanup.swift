@@ -46,7 +46,7 @@ struct BucketCleanup {
     private func requireNoObjects(in directories: [String], existingOnly: Bool) {
         func list() -> [String] {
             cluster.store?.bucket.keys {
-                directories.contains($0.split(separator: "/").suffix(3).dropLast().joined(separator: "/"))
+                directories.contains(SimulatedBucket.directory(of: $0))
             } ?? []
         }
         let existing = Set(list())

@@ -72,6 +72,9 @@ final class RestoreScenario {
         original.background.heal()
         source.audit()
         BucketCleanup(cluster: original.cluster).deleteTopics()
+        original.cluster.store?.beginFaults()
+        original.cluster.run(forMs: options.faultyMs / 2)
+        original.background.heal()
         for _ in 0..<2 { original.cluster.awaitRestorePoint() }
         original.cluster.run(forMs: 1000)
         cluster.run(until: original.world.now)

@@ -68,6 +68,8 @@ extension SimulationOptions {
         if tiering.isEnabled { return }
         (tiering.isEnabled, store.isEnabled, isSecured) = (true, true, false)
         (brokers, voters, faultyMs) = (min(brokers, 4), 3, min(faultyMs, 8000))
+        // Distant followers pipeline their fetches, which makes a run several times slower.
+        if network.latencyMicroseconds.upperBound > 500 { network.latencyMicroseconds = 100...500 }
         workload = WorkloadOptions()
         workload.clients = 0
         faults.kinds.removeAll { [.skewClock, .membership].contains($0) }

@@ -31,6 +31,7 @@ struct TieringScenario {
             phase(.uncleanElection, UncleanElection(of: log, steps).run)
         }
         workload.audit()
+        workload.requireCollection()
         if options.restore == .none {
             phase(.emptyBucket, BucketCleanup(cluster: cluster).run)
         } else {

@@ -1,5 +1,6 @@
 import HashTreeCollections
 import Metadata
+import RemoteLog
 import Vocabulary
 
 /// The clients of one cluster's tiered topics.
@@ -31,6 +32,9 @@ final class TieringWorkload {
             pauseMs: options.adminPauseMs)
         var drivers: [any ClientDriver] = [reader, admin] + producers
         if let committer { drivers.append(committer) }
+        if let log = logs.last(where: { $0.topic == .kept }) {
+            drivers.append(LateRetrier(log: log, cluster: cluster))
+        }
         clients = drivers.map(cluster.addKafkaClient(drivenBy:))
         resume()
     }
@@ -82,6 +86,24 @@ final class TieringWorkload {
         cluster.awaitRestorePoint()
         for log in logs { read(log, from: 0, readsCommitted: true) }
         cluster.verifyLogs()
+    }
+
+    /// The segments in the bucket must not exceed those of the manifests.
+    func requireCollection() {
+        cluster.require("unused objects are deleted", everyMs: 500) {
+            for log in logs {
+                guard let topic = cluster.newestImage?.topic(named: log.topicName), let store = cluster.store
+                else { continue }
+                let manifest = cluster.remoteLog(of: log.id)?.manifest
+                let segments = store.bucket.timelySegments(in: "\(topic.id)/\(log.partition)").filter {
+                    BucketLayout.offset(in: $0.key) ?? 0 <= manifest?.name.metadataOffset ?? .max
+                }
+                if segments.reduce(0, { $0 + $1.bytes }) > manifest?.byteCount ?? 0 {
+                    return "\(log.id) uses \(manifest?.byteCount ?? 0) bytes of \(segments)"
+                }
+            }
+            return nil
+        }
     }
 
     private func read(_ log: TieredLog, from start: Int64, readsCommitted: Bool) {
