@@ -17,6 +17,8 @@ final class RestorePointWriter {
     private let controller: ControllerClient
     private var random: SeededGenerator
     private var writtenID: Int64?
+    /// Of the last attempt that this process began. An earlier process may already have written any other.
+    private var ownNonce: UInt64?
     private var isBeginning: Bool = false
     private var failures: (id: Int64?, count: Int) = (nil, 0)
     private var notBefore: Instant = Instant(nanoseconds: 0)
@@ -34,7 +36,11 @@ final class RestorePointWriter {
             attempt.id != writtenID
         {
             writtenID = attempt.id
-            write(attempt)
+            if attempt.nonce == ownNonce {
+                write(attempt)
+            } else {
+                submit(.failPoint(id: attempt.id, reason: "its writer changed", isForked: false), attempt)
+            }
         }
         guard schedule.phase == nil, schedule.restoring == nil, !isBeginning || schedule.isForked,
             loop.image.restorePointWriter == loop.nodeID
@@ -51,7 +57,9 @@ final class RestorePointWriter {
         if due > loop.now { nextWake = due }
         guard due <= loop.now, !schedule.isForked, !isBeginning else { return }
         isBeginning = true
-        controller.submit(.remote(.beginPoint(nonce: random.next()))) { [unowned self] _ in
+        let nonce = random.next()
+        ownNonce = nonce
+        controller.submit(.remote(.beginPoint(nonce: nonce))) { [unowned self] _ in
             (isBeginning, notBefore) = (false, loop.now.adding(milliseconds: min(periodMs, 5 * Self.retryMs)))
         }
     }
