@@ -1,3 +1,4 @@
+import CommitLog
 import Loops
 import Metadata
 import Ports
@@ -12,7 +13,14 @@ struct Lease {
     func renewal(in history: UUID128, on loop: ControlEnvironment) -> ObjectRequest.Operation {
         .put(
             "\(BucketLayout(history).leases)\(point).\(holder)",
-            Array(String(loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs).utf8))
+            ChecksummedFile.encode {
+                $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs)
+            })
+    }
+
+    /// A corrupt lease does not expire.
+    static func expiry(in bytes: [UInt8]) -> Timestamp {
+        Timestamp(milliseconds: ChecksummedFile.decode(bytes) { try $0.zigzag64() } ?? .max)
     }
 
     static func parse(key: String) -> Lease? {

@@ -105,8 +105,7 @@ final class ObjectCollection {
                     guard let lease = Lease.parse(key: key), !Canary.ignoresLeases.isChosen else {
                         return proceed()
                     }
-                    let expiry = Timestamp(
-                        milliseconds: Int64(String(decoding: response.bytes, as: UTF8.self)) ?? .max)
+                    let expiry = Lease.expiry(in: response.bytes)
                     guard expiry >= loop.turn.now.expiryTime,
                         !owned.contains(where: { $0.history == lease.holder })
                     else {
