@@ -27,6 +27,8 @@ final class ObjectCollection {
     private var firstLease: (holder: UUID128, expiry: Timestamp)?
     private var obsolete: [(keys: [String], url: String?)] = []
     private var partitions: Set<TopicIDPartition> = []
+    /// Why a partition was skipped. The oldest point then stays, so that the next collection returns to it.
+    private var skipReason: RemoteError?
 
     init(
         upTo point: RestoreSchedule.Point, of history: UUID128, loop: ControlEnvironment,
@@ -173,8 +175,13 @@ final class ObjectCollection {
                 runningCount -= 1
                 guard runningCount == 0 else { return }
                 inSequence(
-                    obsolete[...], { [self] in steps.delete($0.keys[...], at: $0.url, then: $1) },
-                    then: { [self] in completion.take()?(.success(firstLease)) })
+                    obsolete[...],
+                    { [self] in
+                        steps.delete($0.keys.dropLast(skipReason == nil ? 0 : 1), at: $0.url, then: $1)
+                    },
+                    then: { [self] in
+                        completion.take()?(skipReason.map { .failure($0) } ?? .success(firstLease))
+                    })
             }
         }
     }
@@ -188,6 +195,7 @@ final class ObjectCollection {
             partition: key, manifest: manifest, leased: leased.compactMap { $0[key]?.manifest },
             pointID: point.id, owned: owned)
         let skipping = steps.onDataLoss { [self] error in
+            skipReason = error
             loop.log(
                 .error, "A manifest of a restore point is missing or corrupt.",
                 [
