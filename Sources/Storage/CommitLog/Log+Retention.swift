@@ -35,26 +35,29 @@ extension Log {
     }
 
     /// How far local retention would delete, among the segments that end at or before `limit`.
-package func evictionEnd(now: Timestamp, upTo limit: Offset) throws(LogError) -> Offset {
-let policy = RetentionPolicy(self, isLocal: true)
-do { return segments.startOffset(at: max(try policy.countExpired(at: now, upTo: limit), policy.countExcess(upTo: limit))) } catch { throw .disk(error) }
-}
+    package func evictionEnd(now: Timestamp, upTo limit: Offset) throws(LogError) -> Offset {
+        let policy = RetentionPolicy(self, isLocal: true)
+        do {
+            return segments.startOffset(
+                at: max(try policy.countExpired(at: now, upTo: limit), policy.countExcess(upTo: limit)))
+        } catch { throw .disk(error) }
+    }
 
-/// Like `deleteRecords`, but it can delete the active segment too.
-package func evict(before offset: Offset, now: Timestamp) throws(LogError) -> [DeletedSegment] {
-let count = offset == endOffset && active.size > 0 ? segmentCount : retention.count(below: offset)
-guard offset <= endOffset, count > 0 || offset > startOffset else { return [] }
-defer { advanceStart(to: offset) }
-do { return try delete(first: count, .logStart, now: now) } catch { throw .disk(error) }
-}
+    /// Like `deleteRecords`, but it can delete the active segment too.
+    package func evict(before offset: Offset, now: Timestamp) throws(LogError) -> [DeletedSegment] {
+        let count = offset == endOffset && active.size > 0 ? segmentCount : retention.count(below: offset)
+        guard offset <= endOffset, count > 0 || offset > startOffset else { return [] }
+        defer { advanceStart(to: offset) }
+        do { return try delete(first: count, .logStart, now: now) } catch { throw .disk(error) }
+    }
 
-/// How far `retention.bytes` would delete. Nil: nothing.
-package func excessEnd(highWatermark: Offset) -> Offset? {
-let count = retention.countExcess(upTo: highWatermark)
-return count == 0 ? nil : segments.startOffset(at: count)
-}
+    /// How far `retention.bytes` would delete. Nil: nothing.
+    package func excessEnd(highWatermark: Offset) -> Offset? {
+        let count = retention.countExcess(upTo: highWatermark)
+        return count == 0 ? nil : segments.startOffset(at: count)
+    }
 
-/// Nil if `retention.ms` would not move the log's start.
+    /// Nil if `retention.ms` would not move the log's start.
     package func expiry(now: Timestamp, highWatermark: Offset) throws(LogError) -> LogExpiry? {
         func end(olderBy extraMs: Int64) throws(LogError) -> Offset {
             segments.startOffset(
@@ -134,6 +137,10 @@ return count == 0 ? nil : segments.startOffset(at: count)
         if count == segmentCount {
             try prepareActive()
             try roll(now: now)
+        }
+        // The records remain in the bucket, so their retries must still be recognized after a power loss.
+        if config.isTiered, !sequencer.producers.isEmpty {
+            try snapshots.sync(from: segments[count].baseOffset, in: store)
         }
         try willDelete(below: segments[count].baseOffset)
         return try (0..<count).map { _ throws(DiskError) in

@@ -29,6 +29,17 @@ struct SnapshotFiles {
         }
     }
 
+    /// Makes the first snapshot from `offset` on durable.
+    func sync(from offset: Offset, in store: SegmentStore) throws(DiskError) {
+        guard let first = offsets.first(where: { $0 >= offset }), first >= store.syncs.recoveryPoint,
+            store.disk.exists(path(first, store))
+        else { return }
+        let file = try store.disk.open(path(first, store), .existing)
+        defer { store.disk.close(file) }
+        try store.disk.sync(.file(file))
+        try store.disk.sync(.directory(store.directory))
+    }
+
     /// Keeps two at or below the recovery point, in case one is corrupt.
     mutating func removeSuperseded(in store: SegmentStore) throws(DiskError) {
         guard let last = offsets.prefix(while: { $0 <= store.syncs.recoveryPoint }).dropLast(2).last else {
