@@ -138,9 +138,13 @@ extension Log {
             try prepareActive()
             try roll(now: now)
         }
-        // The records remain in the bucket, so their retries must still be recognized after a power loss.
-        if config.isTiered, !sequencer.producers.isEmpty {
-            try snapshots.sync(from: segments[count].baseOffset, in: store)
+        if config.isTiered {
+            do {
+                try snapshots.preserve(sequencer.producers, before: segments[count].baseOffset, in: store)
+            } catch {
+                // A full disk must not prevent the deletion.
+                guard error.isResourceShortage else { throw error }
+            }
         }
         try willDelete(below: segments[count].baseOffset)
         return try (0..<count).map { _ throws(DiskError) in

@@ -35,7 +35,10 @@ extension Log {
             // Snapshots before the first segment are useless, even while the recovery point does not move.
             let firstUseful = min(store.segments[0].baseOffset, completed.upTo)
             try snapshots.remove(in: store) { $0 < firstUseful }
-            if completed.movedRecoveryPoint { try snapshots.removeSuperseded(in: store) }
+            if completed.movedRecoveryPoint {
+                try snapshots.removeSuperseded(
+                    in: store, except: config.isTiered ? segments[0].baseOffset : nil)
+            }
         }
         return syncedOffset
     }

@@ -7,7 +7,15 @@ extension Log {
     /// Removes the records from `offset` on, and the whole batch if one spans it.
     package func truncate(to offset: Offset, now: Timestamp) throws(LogError) {
         guard offset < endOffset else { return }
-        guard offset > segments[0].baseOffset else { return try truncateFully(startAt: offset, now: now) }
+        guard offset > segments[0].baseOffset else {
+            var producers = ProducerTracker(at: offset)
+            if config.isTiered {
+                do {
+                    producers.states = try snapshots.read(at: offset, in: store, now: now) ?? ProducerStates()
+                } catch { throw .disk(error) }
+            }
+            return try resume(after: producers, now: now)
+        }
         do { try syncJournaledRecords() } catch { throw .disk(error) }
         let index = segments.index(for: offset)
         let batch = try segments.batch(at: offset, in: segments[index])
@@ -113,17 +121,19 @@ extension Log {
     }
 
     /// Deletes all records, and continues after those that `producers` has seen.
-package func resume(after producers: ProducerTracker, now: Timestamp) throws(LogError) {
-try truncateFully(startAt: producers.offset, now: now)
-if producers.states.isEmpty { return }
-let path = LogPaths.file(directory, producers.offset, ".snapshot")
-do { try disk.replaceWhole(path, ProducerSnapshot.encode(producers.states), directory: directory) } catch { throw .disk(error) }
-snapshots = SnapshotFiles(offsets: [producers.offset])
-sequencer.restore(producers.states)
-publish()
-}
+    package func resume(after producers: ProducerTracker, now: Timestamp) throws(LogError) {
+        try truncateFully(startAt: producers.offset, now: now)
+        if producers.states.isEmpty { return }
+        let path = LogPaths.file(directory, producers.offset, ".snapshot")
+        do {
+            try disk.replaceWhole(path, ProducerSnapshot.encode(producers.states), directory: directory)
+        } catch { throw .disk(error) }
+        snapshots = SnapshotFiles(offsets: [producers.offset])
+        sequencer.restore(producers.states)
+        publish()
+    }
 
-/// Replaces the log with `batches`, the first of which contains `start` and begins before it. They are not fsynced yet.
+    /// Replaces the log with `batches`, the first of which contains `start` and begins before it. They are not fsynced yet.
     package func restart(at start: Offset, with batches: [UInt8], now: Timestamp) throws(LogError) {
         guard let first = try? BatchHeader(batches.span.bytes), first.baseOffset >= 0,
             first.lastOffset >= start.value,
@@ -149,15 +159,16 @@ publish()
     }
 
     /// For an exact copy of `original`, which also knows the producers of the batches that have left its disk.
-package func takeProducers(of original: Log) throws(DiskError) {
-guard original.config.isTiered, !original.sequencer.producers.isEmpty else { return }
-sequencer.restore(original.sequencer.producers, lastAborted: sequencer.lastAborted)
-try snapshots.remove(in: store) { $0 == endOffset }
-try snapshots.write(sequencer.producers, at: endOffset, in: store)
-publish()
-}
+    package func takeProducers(of original: Log) throws(DiskError) {
+        guard original.config.isTiered, !original.sequencer.producers.isEmpty else { return }
+        sequencer.restore(original.sequencer.producers, lastAborted: sequencer.lastAborted)
+        try snapshots.remove(in: store) { _ in true }
+        try snapshots.preserve(sequencer.producers, before: segments[0].baseOffset, in: store)
+        try snapshots.write(sequencer.producers, at: endOffset, in: store)
+        publish()
+    }
 
-@discardableResult
+    @discardableResult
     func rebuildProducers(abortedFrom: Offset, now: Timestamp) throws(DiskError) -> ProducerReplay.Rebuilt {
         // After an error, the old state would take retries of truncated batches for duplicates.
         sequencer.restore(ProducerStates(), lastAborted: sequencer.lastAborted)

@@ -13,12 +13,10 @@ struct ProducerReplay {
     private let store: SegmentStore
     private let segments: SegmentList
     private let isCompacted: Bool
-    private let isTiered: Bool
     private let now: Timestamp
 
     init(_ log: Log, now: Timestamp) {
         (store, segments, isCompacted, self.now) = (log.store, log.segments, log.config.cleanupCompact, now)
-        isTiered = log.config.isTiered
     }
 
     private var disk: any Disk { store.disk }
@@ -28,14 +26,12 @@ struct ProducerReplay {
     func rebuild(from snapshots: inout SnapshotFiles, abortedFrom: Offset) throws(DiskError) -> Rebuilt {
         try truncateAbortedIndexes(to: abortedFrom)
         var (rebuilt, start) = (Rebuilt(), segments[0].baseOffset)
-        var newest: ProducerStates?
         for offset in snapshots.offsets.reversed() {
             // The batches between an older snapshot and the first segment cannot be replayed.
             if segments[0].baseOffset <= offset, offset <= segments.logEnd {
                 if let states = try snapshots.read(at: offset, in: store, now: now) {
-                    newest = newest ?? states
                     // A snapshot does not list aborted transactions.
-                    if offset > abortedFrom, !isTiered || offset > segments[0].baseOffset { continue }
+                    if offset > max(abortedFrom, segments[0].baseOffset) { continue }
                     (rebuilt.producers, start) = (states, offset)
                     break
                 }
@@ -45,10 +41,6 @@ struct ProducerReplay {
         }
         try verifyOpenTransactions(of: &rebuilt.producers, below: start)
         rebuilt.scannedBytes = try replay(from: start, into: &rebuilt.producers, abortedFrom: abortedFrom)
-        // The replay misses the producers whose batches are only in the bucket.
-        for (id, state) in newest?.states ?? [:] where isTiered && rebuilt.producers[id] == nil {
-            rebuilt.producers[id] = state
-        }
         return rebuilt
     }
 

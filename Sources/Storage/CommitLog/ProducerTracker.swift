@@ -4,7 +4,7 @@ package import Vocabulary
 /// The producer state after a sequence of batches that is not a local log.
 package struct ProducerTracker: Equatable, Sendable {
     package private(set) var offset: Offset
-    private(set) var states: ProducerStates = ProducerStates()
+    var states: ProducerStates = ProducerStates()
 
     package init(at offset: Offset) { self.offset = offset }
 

@@ -29,23 +29,35 @@ struct SnapshotFiles {
         }
     }
 
-    /// Makes the first snapshot from `offset` on durable.
-    func sync(from offset: Offset, in store: SegmentStore) throws(DiskError) {
-        guard let first = offsets.first(where: { $0 >= offset }), first >= store.syncs.recoveryPoint,
-            store.disk.exists(path(first, store))
-        else { return }
-        let file = try store.disk.open(path(first, store), .existing)
-        defer { store.disk.close(file) }
-        try store.disk.sync(.file(file))
-        try store.disk.sync(.directory(store.directory))
+    /// Ensures a durable snapshot at the start of a tiered log. No replay can find the producers before it.
+    /// - Parameter producers: the state at the log's end.
+    mutating func preserve(_ producers: ProducerStates, before start: Offset, in store: SegmentStore)
+        throws(DiskError)
+    {
+        if producers.isEmpty { return }
+        if offsets.contains(start), store.disk.exists(path(start, store)) {
+            guard start >= store.syncs.recoveryPoint else { return }
+            let file = try store.disk.open(path(start, store), .existing)
+            defer { store.disk.close(file) }
+            try store.disk.sync(.file(file))
+            return try store.disk.sync(.directory(store.directory))
+        }
+        var earlier = ProducerStates()
+        for (id, state) in producers.states where state.last?.lastOffset ?? .max < start.value {
+            earlier[id] = state
+        }
+        if earlier.isEmpty { return }
+        try store.disk.replaceWhole(
+            path(start, store), ProducerSnapshot.encode(earlier), directory: store.directory)
+        offsets = Set(offsets + [start]).sorted()
     }
 
     /// Keeps two at or below the recovery point, in case one is corrupt.
-    mutating func removeSuperseded(in store: SegmentStore) throws(DiskError) {
+    mutating func removeSuperseded(in store: SegmentStore, except kept: Offset?) throws(DiskError) {
         guard let last = offsets.prefix(while: { $0 <= store.syncs.recoveryPoint }).dropLast(2).last else {
             return
         }
-        try remove(in: store) { $0 <= last }
+        try remove(in: store) { $0 <= last && $0 != kept }
     }
 
     /// Removes the snapshots that a failed append has written.
