@@ -210,7 +210,7 @@ final class LogUploader {
             name: ObjectName(
                 history: history.id, metadataOffset: loop.image.lastOffset.value, leaderEpoch: entry.epoch,
                 nonce: random.next()),
-            sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now.expiryTime)
+            sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now)
     }
 
     private func commit(

@@ -21,7 +21,7 @@ final class UploadSource {
         let name: ObjectName
         let sizes: RemoteSizes
         let producerExpirationMs: Int64
-        let now: Timestamp
+        let now: Moment
     }
 
     /// A backlog is recorded in steps, between which other partitions upload.
@@ -50,7 +50,8 @@ final class UploadSource {
         segmentCount += 1
         if isComplete(at: builder!.end) {
             result = builder!.finish(
-                isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs)
+                isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs,
+                expiryTime: order.now.expiryTime)
         }
         return builder!.takeObjects()
     }
@@ -68,7 +69,7 @@ final class UploadSource {
         func make(after index: RemoteIndex?, start: Offset) throws(RemoteError) -> ManifestBuilder {
             try ManifestBuilder(
                 order.partition, after: index, start: start, name: order.name, sizes: order.sizes,
-                now: order.now)
+                now: order.now.timestamp)
         }
         let (previous, localStart) = (order.previous, max(order.previous.start, order.reader.startOffset))
         guard let manifest = previous.manifest, try !isOutdated(manifest, localStart: localStart) else {
