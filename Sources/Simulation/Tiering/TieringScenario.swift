@@ -78,9 +78,11 @@ struct TieringScenario {
     }
 
     private func restore(_ workload: TieringWorkload) {
-        workload.resume()
-        cluster.run(forMs: 1000)
+        // Frequent commits are more likely to be in progress during the point.
+        workload.resume(isSteady: true)
+        cluster.run(forMs: 500)
         cluster.awaitRestorePoint()
+        workload.resume()
         steps.background.begin()
         steps.wait(upToMs: steps.simulation.faultyMs / 2)
         if steps.world.failure == nil {

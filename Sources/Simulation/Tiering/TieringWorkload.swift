@@ -45,9 +45,10 @@ final class TieringWorkload {
         return total
     }
 
-    func resume() {
+    /// - Parameter isSteady: the producers never idle, and the admin does nothing.
+    func resume(isSteady: Bool = false) {
         for client in clients {
-            (client.isSteady, client.isQuiet) = (false, false)
+            (client.isSteady, client.isQuiet) = (isSteady, false)
             client.wakeNow()
         }
     }
