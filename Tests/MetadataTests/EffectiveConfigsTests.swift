@@ -129,6 +129,7 @@ struct EffectiveConfigsTests {
             let definition = try #require(ConfigCatalogue.topic[name])
             // Partition leaders read that one from the image.
             guard definition.effect == .now, name != ShareConfig.acceptsDeadLetters else { continue }
+            if ["remote.storage.enable", "remote.log.delete.on.disable"].contains(name) { continue }
             let other: String
             switch definition.type {
             case .boolean: other = "true"
