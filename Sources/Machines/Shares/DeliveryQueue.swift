@@ -64,8 +64,8 @@ package final class DeliveryQueue {
     package func count(_ state: TaskEntry.State) -> Int { tasks.count(state) }
     package func entry(at offset: Int64) -> TaskEntry? { tasks[offset] }
     /// The lowest offsets that are ready, or failed.
-    package func offsets(_ state: TaskEntry.State, atMost count: Int) -> [Int64] {
-        tasks.offsets(state, atMost: count)
+    package func offsets(_ state: TaskEntry.State, from start: Int64 = 0, atMost count: Int) -> [Int64] {
+        tasks.offsets(state, from: start, atMost: count)
     }
 
     /// Until the records that are ready now have been taken, `offsets` leaves out other pages. Otherwise, when

@@ -98,21 +98,27 @@ struct TaskTable {
     // MARK: - Indexes
 
     /// The lowest offsets that are ready, or failed.
-    mutating func offsets(_ state: TaskEntry.State, atMost countMax: Int) -> [Int64] {
+    mutating func offsets(_ state: TaskEntry.State, from start: Int64 = 0, atMost countMax: Int) -> [Int64] {
         let wanted = min(countMax, count(state))
         var found: [Int64] = []
         var kept: [Int64] = []
         while found.count < wanted,
             let number = state == .ready ? readyPages.popFirst() : failedPages.popFirst()
         {
+            if number < start >> TaskPage.shift {
+                kept.append(number)
+                continue
+            }
             let before = found.count
-            page(number)?.forEach { if $1.state == state, found.count < wanted { found.append($0) } }
-            if found.count > before { kept.append(number) }
+            page(number)?.forEach {
+                if $1.state == state, $0 >= start, found.count < wanted { found.append($0) }
+            }
+            if found.count > before || number << TaskPage.shift < start { kept.append(number) }
         }
         for number in kept { state == .ready ? readyPages.restore(number) : failedPages.restore(number) }
         guard found.isEmpty, wanted > 0, state == .ready, readyPages.isInRound else { return found }
         readyPages.endRound()
-        return offsets(state, atMost: countMax)
+        return offsets(state, from: start, atMost: countMax)
     }
 
     mutating func startRound() { readyPages.startRound() }

@@ -2,6 +2,7 @@ import Client
 import CommitLog
 import Loops
 import Messages
+import Metadata
 import Partitions
 import Requests
 import Vocabulary
@@ -90,7 +91,8 @@ struct FetchForwarder {
                 didRespond()
             }
         }
-        if !mayWait { wait.forwarded.isHurried = true }
+        // A leader waits for the bucket even when the request has no wait time.
+        if !mayWait, !loop.topology.image.remote.hasLogs { wait.forwarded.isHurried = true }
     }
 
     /// Makes the leaders that still wait respond with what they have.

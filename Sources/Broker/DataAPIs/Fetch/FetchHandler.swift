@@ -126,7 +126,10 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
             || wait.isHurried
         {
             guard wait.forwarded.isWaiting else { return respond(to: wait, found) }
-            forwarder.hurry(wait)
+            // A client that does not wait would take an empty response for the end of a remote log.
+            if wait.maxWaitMs > 0 || wait.isHurried || found.byteCount + wait.forwarded.byteCount > 0 {
+                forwarder.hurry(wait)
+            }
         }
         if wait.set.wait !== wait {
             (wait.set.wait, wait.connection.client.delayedRequest) = (wait, wait)

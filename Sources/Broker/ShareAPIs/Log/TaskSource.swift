@@ -15,6 +15,13 @@ final class TaskSource {
         var isExclusive: Bool = false
     }
 
+    private struct RereadState {
+        var isRunning: Bool = false
+        var pausedUntil: Instant?
+
+        func mayStart(at now: Instant) -> Bool { !isRunning && pausedUntil ?? now <= now }
+    }
+
     /// Limits the size of one state write.
     private static let changedPagesMax: Int = 256
     private static let rereadCountMax: Int = 2000
@@ -35,10 +42,13 @@ final class TaskSource {
     private var rereadOffsets: ArraySlice<Int64> = []
     private var cachedBytes: Int = 0
     private var isReadingAhead: Bool = false
-    private var isRereading: Bool = false
+    private var localReread: RereadState = RereadState()
+    private var remoteReread: RereadState = RereadState()
+    /// A reread from the bucket is slow or has failed, so the local records go first.
+    private var isStoreStalled: Bool = false
     /// The queue's position when no ready record was in memory. Searching again is futile until the reread ends.
     private var emptyScanAt: Int64?
-    private var pausedUntil: (ahead: Instant?, reread: Instant?) = (nil, nil)
+    private var readAheadPausedUntil: Instant?
     private var errorLine: RepeatedLine = RepeatedLine()
     private var retentionLine: RepeatedLine = RepeatedLine()
 
@@ -51,6 +61,7 @@ final class TaskSource {
     deinit { services.cache.bytes -= cachedBytes }
 
     private var loop: LoopEnvironment { services.loop }
+    private var isRereading: Bool { localReread.isRunning || remoteReread.isRunning && !isStoreStalled }
     var isReading: Bool { isReadingAhead || isRereading }
 
     // MARK: - Selecting
@@ -60,7 +71,11 @@ final class TaskSource {
     ///   - count: at most so many.
     ///   - fetch: what the response has room for, and whether it is empty so far.
     func select(count: Int, for fetch: PendingShareCall.Room, log: LogBounds, mayDelay: Bool) -> Selection {
-        admit(untilReady: count, log: log, mayDelay: mayDelay)
+        if isStoreStalled, remoteReread.mayStart(at: loop.now) { startReread(from: 0, log: log) }
+        let start = isStoreStalled ? log.reader.startOffset.value : 0
+        let passedCount =
+            isStoreStalled ? queue.count(.ready) - queue.offsets(.ready, from: start, atMost: count).count : 0
+        admit(untilReady: count + passedCount, log: log, mayDelay: mayDelay)
         var picker = TaskPicker(count: count, room: fetch, rules: queue.rules)
         // First those that were read on purpose, or lower offsets that keep becoming due could starve them.
         while let offset = rereadOffsets.first {
@@ -74,18 +89,22 @@ final class TaskSource {
         }
         var lacksRecords = false
         if picker.isEmpty, rereadOffsets.isEmpty, emptyScanAt != queue.position.nextOffset {
-            lacksRecords = pickLowest(count, with: &picker, logStart: log.start)
+            lacksRecords = pickLowest(count, from: start, with: &picker, logStart: log.start)
         }
-        if lacksRecords { startReread(log: log) }
+        if lacksRecords, !isRereading, localReread.mayStart(at: loop.now) {
+            startReread(from: start, log: log)
+        }
         if lacksRecords, isRereading, picker.isEmpty { emptyScanAt = queue.position.nextOffset }
         readAhead(log: log, demand: count)
         return picker.finish()
     }
 
     /// - Returns: whether some of the lowest ready records are not in memory.
-    private func pickLowest(_ count: Int, with picker: inout TaskPicker, logStart: Int64) -> Bool {
+    private func pickLowest(_ count: Int, from start: Int64, with picker: inout TaskPicker, logStart: Int64)
+        -> Bool
+    {
         var lacksRecords = false
-        var rest = queue.offsets(.ready, atMost: count)[...]
+        var rest = queue.offsets(.ready, from: start, atMost: count)[...]
         while let first = rest.first {
             guard first >= logStart, let (batch, _) = window.find(first) ?? reread.find(first) else {
                 if first < logStart { queue.expire(first) } else { lacksRecords = true }
@@ -181,7 +200,7 @@ final class TaskSource {
         let from = max(windowEnd, queue.position.nextOffset)
         let bound = queue.rules.readsCommitted ? log.lastStable : log.highWatermark
         guard !isReadingAhead, from < bound, from - queue.position.nextOffset < 4 * demand,
-            pausedUntil.ahead ?? loop.now <= loop.now,
+            readAheadPausedUntil ?? loop.now <= loop.now,
             cursor == window.count
                 || !services.cache.isFull
                     && window[cursor...].reduce(0, { $0 + $1.byteCount }) < Self.readAheadBytesMax
@@ -191,7 +210,7 @@ final class TaskSource {
             log.records, from: from, bound: bound, readsCommitted: queue.rules.readsCommitted)
         loop.remote.run(read.run) { [self] _ in
             isReadingAhead = false
-            if let failure = read.failure { pausedUntil.ahead = report(failure, log.records) }
+            if let failure = read.failure { readAheadPausedUntil = report(failure, log.records) }
             if read.readsCommitted == queue.rules.readsCommitted,
                 read.offset == max(windowEnd, queue.position.nextOffset)
             {
@@ -214,17 +233,29 @@ final class TaskSource {
         updateCachedBytes()
     }
 
-    private func startReread(log: LogBounds) {
-        guard !isRereading, pausedUntil.reread ?? loop.now <= loop.now else { return }
+    private func startReread(from start: Int64, log: LogBounds) {
         // The group may have admitted these records before it changed to read_committed.
         let readsCommitted = queue.rules.readsCommitted
         let bound = readsCommitted ? log.lastStable : log.highWatermark
-        let offsets = queue.offsets(.ready, atMost: Self.rereadCountMax).filter { $0 < bound }
-        if offsets.isEmpty { return }
-        isRereading = true
+        let offsets = queue.offsets(.ready, from: start, atMost: Self.rereadCountMax).filter { $0 < bound }
+        let isRemote = offsets.first.map { $0 >= log.start && $0 < log.reader.startOffset.value } ?? false
+        if start == 0, !isRemote { isStoreStalled = false }
+        let state: ReferenceWritableKeyPath<TaskSource, RereadState> =
+            isRemote ? \.remoteReread : \.localReread
+        guard !offsets.isEmpty, self[keyPath: state].mayStart(at: loop.now) else { return }
+        self[keyPath: state].isRunning = true
+        let stall =
+            !isRemote
+            ? nil
+            : loop.timers.schedule(at: loop.now.adding(milliseconds: Self.retryMs)) { [self] in
+                (isStoreStalled, emptyScanAt) = (true, nil)
+                didRead()
+            }
         let read = ScatteredRead(log.records, offsets: offsets, bound: bound, readsCommitted: readsCommitted)
         loop.remote.run(read.run) { [self] _ in
-            (isRereading, emptyScanAt) = (false, nil)
+            (self[keyPath: state].isRunning, emptyScanAt) = (false, nil)
+            loop.timers.cancel(stall)
+            if isRemote { isStoreStalled = read.failure != nil }
             guard readsCommitted == queue.rules.readsCommitted else { return didRead() }
             if read.failure != nil {
                 // Unreadable records must not hold back the others.
@@ -235,7 +266,7 @@ final class TaskSource {
                 queue.startRound()
             }
             if let failure = read.failure, case let until = report(failure, log.records), read.found.isEmpty {
-                pausedUntil.reread = until
+                self[keyPath: state].pausedUntil = until
             }
             for offset in read.missing { queue.expire(offset) }
             for offset in read.aborted { queue.withhold(offset) }
