@@ -24,6 +24,7 @@ package final class RemoteCache: Sendable {
         var expiry: Instant = .distantFuture
         /// The lowest is evicted first.
         var rank: Int64
+        let cost: Int
     }
 
     private struct Position: Hashable {
@@ -84,8 +85,10 @@ package final class RemoteCache: Sendable {
             let eighths = waiter == nil ? 4 : item.hasRecords ? 6 : 7
             guard mayDownload, state.reservedBytes <= state.bytesMax / 8 * eighths else { return .refused }
             state.clock += 1
-            state.entries[item] = Entry(waiters: waiter.map { [$0] } ?? [], rank: state.clock)
-            (state.bytes, state.reservedBytes) = (state.bytes + item.cost, state.reservedBytes + item.cost)
+            // A huge batch must leave room for the manifest that leads to it.
+            let cost = min(item.cost, state.bytesMax / 2)
+            state.entries[item] = Entry(waiters: waiter.map { [$0] } ?? [], rank: state.clock, cost: cost)
+            (state.bytes, state.reservedBytes) = (state.bytes + cost, state.reservedBytes + cost)
             if state.bytes > state.bytesMax { Self.evict(&state) }
             return .admitted
         }
@@ -120,21 +123,21 @@ package final class RemoteCache: Sendable {
     private static func entry(_ item: RemoteItem, _ state: inout State, _ now: Instant) -> Entry? {
         guard let entry = state.entries[item] else { return nil }
         if entry.expiry > now { return entry }
-        (state.entries[item], state.bytes) = (nil, state.bytes - item.cost)
+        (state.entries[item], state.bytes) = (nil, state.bytes - entry.cost)
         return nil
     }
 
     private static func release(_ item: RemoteItem, _ state: inout State) {
         guard let entry = state.entries[item], entry.isReserved, entry.loaded != nil else { return }
         state.entries[item]?.isReserved = false
-        state.reservedBytes -= item.cost
+        state.reservedBytes -= entry.cost
     }
 
     private static func evict(_ state: inout State) {
         let candidates = state.entries.compactMap { $1.isReserved ? nil : (item: $0, rank: $1.rank) }
         for (item, _) in candidates.sorted(by: { $0.rank < $1.rank })
         where state.bytes > state.bytesMax / 16 * 15 {
-            (state.entries[item], state.bytes) = (nil, state.bytes - item.cost)
+            state.bytes -= state.entries.removeValue(forKey: item)?.cost ?? 0
         }
     }
 }

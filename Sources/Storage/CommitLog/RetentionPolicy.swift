@@ -4,6 +4,10 @@ import Vocabulary
 
 /// Counts how many of a log's first segments may be deleted. Valid until the log changes.
 struct RetentionPolicy {
+    /// A timestamp that is further ahead tells nothing of a segment's age. Local retention does not wait for it.
+    private static let clockSkewMaxMs: Int64 = 3_600_000
+
+    private let isLocal: Bool
     private let segments: SegmentList
     private let indexes: IndexBuilder
     private let config: LogConfig
@@ -11,6 +15,7 @@ struct RetentionPolicy {
 
     /// - Parameter isLocal: by `local.retention.ms` and `local.retention.bytes`, for records that the bucket keeps.
     init(_ log: Log, isLocal: Bool = false) {
+        self.isLocal = isLocal && log.config.isTiered
         (segments, indexes, config, sizeBytes) = (
             log.segments, log.indexes, isLocal ? log.config.local : log.config, log.sizeBytes
         )
@@ -54,6 +59,7 @@ struct RetentionPolicy {
             return now.milliseconds
         }
         guard config.retentionMs >= 0 else { return nil }
+        if config.isTiered, firstTime ?? 0 > now.milliseconds + clockSkewMaxMs { return now.milliseconds }
         return firstTime?.adding(config.retentionMs).adding(1) ?? now.milliseconds
     }
 
@@ -66,6 +72,7 @@ struct RetentionPolicy {
         // Compaction may have emptied it.
         if segment.size == 0 { return true }
         try indexes.loadTimes(of: segment, end: segments.endOffset(at: index))
+        if isLocal, segment.maxTimestamp > now.milliseconds + Self.clockSkewMaxMs { return true }
         guard now.milliseconds.subtracting(Self.newestTime(of: segment)) > config.retentionMs else {
             return false
         }
