@@ -36,14 +36,22 @@ RECORDS_PER_GB = 10**9 // 1024
 
 
 def properties(url: str) -> dict[str, Any]:
-    return {"remote.log.storage.system.enable": "true", "remote.storage.url": url,
-            "remote.log.manager.task.interval.ms": 1000, "log.retention.check.interval.ms": 1000}
+    return {
+        "remote.log.storage.system.enable": "true",
+        "remote.storage.url": url,
+        "remote.log.manager.task.interval.ms": 1000,
+        "log.retention.check.interval.ms": 1000,
+    }
 
 
 @contextmanager
 def on_s3(brokers: int, delay_ms: float) -> Iterator[tuple[Cluster, Bucket]]:
     """The bucket's requests are delayed too."""
-    with s3_server(MEMORY) as bucket, fault_proxy(bucket, delay_ms / 1000) as proxy, tempfile.TemporaryDirectory() as directory:
+    with (
+        s3_server(MEMORY) as bucket,
+        fault_proxy(bucket, delay_ms / 1000) as proxy,
+        tempfile.TemporaryDirectory() as directory,
+    ):
         os.environ.update(bucket.environment(proxy))
         with closing(Cluster(Path(directory), brokers, properties(bucket.url("bench")))) as cluster:
             yield cluster.start(), Bucket(proxy.port)
@@ -56,7 +64,14 @@ def bench(cluster: Cluster, command: str, topic: str, *options: str) -> dict[str
 
 def fill(cluster: Cluster, topic: str, gigabytes: float, config: dict[str, str]) -> None:
     cluster.create(topic, [[1]], config)
-    bench(cluster, "produce", topic, "--record-size=1024", "--batch-bytes=128KiB", f"--records={int(gigabytes * RECORDS_PER_GB)}")
+    bench(
+        cluster,
+        "produce",
+        topic,
+        "--record-size=1024",
+        "--batch-bytes=128KiB",
+        f"--records={int(gigabytes * RECORDS_PER_GB)}",
+    )
     time.sleep(2)
     eventually(lambda: metric(cluster.servers[0], "broker_remote_upload_lag_bytes") < 9 << 20, timeout=600, every=1)
     if config == EVICTED:
@@ -84,8 +99,10 @@ def measure_read(options: argparse.Namespace) -> None:
             direct = total / 1e6 / (time.monotonic() - began)
             rates.append((bench(cluster, "consume", "history", "--duration=10s")["mbPerSecond"], direct))
         consumed, direct = map(statistics.median, zip(*rates, strict=True))
-        print(f"One consumer: {consumed:.0f} MB/s, {consumed / direct:.0%} of 16 parallel downloads ({direct:.0f} MB/s); "
-              f"peak broker memory {server.peak_resident_bytes() / 1e6:.0f} MB.")
+        print(
+            f"One consumer: {consumed:.0f} MB/s, {consumed / direct:.0%} of 16 parallel downloads ({direct:.0f} MB/s); "
+            f"peak broker memory {server.peak_resident_bytes() / 1e6:.0f} MB."
+        )
         waits = []
         for _ in range(15):
             restart(cluster)
@@ -93,14 +110,26 @@ def measure_read(options: argparse.Namespace) -> None:
             if not fetch(server, {("history", 0): random.randrange(3 * RECORDS_PER_GB)})[0]["records"]:
                 raise SystemExit("a remote read returned no records")
             waits.append((time.monotonic() - began) * 1000)
-        print(f"First record at a random offset, with an empty cache: median {statistics.median(waits):.0f} ms, maximum {max(waits):.0f} ms.")
+        print(
+            f"First record at a random offset, with an empty cache: "
+            f"median {statistics.median(waits):.0f} ms, maximum {max(waits):.0f} ms."
+        )
 
 
 def measure_produce(options: argparse.Namespace) -> None:
     with on_s3(3, options.delay_ms) as (cluster, _), ThreadPoolExecutor() as pool:
         fill(cluster, "history", 1, EVICTED)
-        load = ["--create-topic", "--delete-topic", "--topic-config=file.delete.delay.ms=0", "--partitions=12", "--producers=4",
-                "--like-client", "--record-size=1024", "--warmup=3s", "--duration=12s"]
+        load = [
+            "--create-topic",
+            "--delete-topic",
+            "--topic-config=file.delete.delay.ms=0",
+            "--partitions=12",
+            "--producers=4",
+            "--like-client",
+            "--record-size=1024",
+            "--warmup=3s",
+            "--duration=12s",
+        ]
         rate = int(bench(cluster, "produce", "load", *load)["mbPerSecond"] / 2)
         # Unlimited, the reader and the store would take all the cores that they share with the brokers.
         cluster.tool("config", "set", "--cluster", f"remote.log.manager.fetch.max.bytes.per.second={rate * 10**6}")
@@ -110,11 +139,15 @@ def measure_produce(options: argparse.Namespace) -> None:
             plain.append(bench(cluster, "produce", "load", *load, f"--rate={rate}MB")["latencyMs"]["p99"])
             os.sync()
             reader = pool.submit(bench, cluster, "consume", "history", "--duration=15s")
-            result = bench(cluster, "produce", "load", *load, f"--rate={rate}MB", "--topic-config=remote.storage.enable=true")
+            result = bench(
+                cluster, "produce", "load", *load, f"--rate={rate}MB", "--topic-config=remote.storage.enable=true"
+            )
             tiered.append(result["latencyMs"]["p99"])
             read = reader.result()["mbPerSecond"]
-        print(f"Produce p99 at {rate} MB/s, by round: {plain} ms without tiering, {tiered} ms with uploads and a reader "
-              f"at {read:.0f} MB/s; ratio of the medians {statistics.median(tiered) / statistics.median(plain):.2f}.")
+        print(
+            f"Produce p99 at {rate} MB/s, by round: {plain} ms without tiering, {tiered} ms with uploads and a reader "
+            f"at {read:.0f} MB/s; ratio of the medians {statistics.median(tiered) / statistics.median(plain):.2f}."
+        )
 
 
 def measure_move(options: argparse.Namespace) -> None:
@@ -150,9 +183,13 @@ def measure_segments(options: argparse.Namespace) -> None:
             started = server.resident_bytes()
             for _ in range(10_000):
                 fetch(server, {("t", random.randrange(partitions)): random.randrange(count)})
-            print(f"{metric(server, 'broker_remote_log_segments'):,.0f} remote segments: a start takes {full * 1000:.0f} ms "
-                  f"({empty * 1000:.0f} ms without) and {started / 1e6:.0f} MB, at most {server.peak_resident_bytes() / 1e6:.0f} MB "
-                  "after 10,000 random reads.")
+            print(
+                f"{metric(server, 'broker_remote_log_segments'):,.0f} remote segments: "
+                f"a start takes {full * 1000:.0f} ms "
+                f"({empty * 1000:.0f} ms without) and {started / 1e6:.0f} MB, "
+                f"at most {server.peak_resident_bytes() / 1e6:.0f} MB "
+                "after 10,000 random reads."
+            )
 
 
 def main() -> None:

@@ -228,3 +228,8 @@ def test_wrong_use_is_told_with_the_usage(files):
                       (files[0], files[1], "--override", "node.id=3")]:
         done = needletail("format", *arguments)
         assert done.returncode == 64 and "Usage:" in done.stderr, done
+
+
+def test_a_tiered_cluster_needs_no_other_setting(cluster, tmp_path):
+    cluster.start("--tiered").wait_ready()
+    eventually(lambda: list(tmp_path.glob("cluster-bucket/*/restore/*")), 60, what="a restore point")

@@ -10,7 +10,18 @@ from broker import eventually
 from commands import run
 from mirroring import transactional_producer
 from share_workers import drain, share_consumer
-from tiering import COMPACTED, EARLIEST, LATEST, TIERED, contents, holds, numbered, offset, properties, wait_restore_point
+from tiering import (
+    COMPACTED,
+    EARLIEST,
+    LATEST,
+    TIERED,
+    contents,
+    holds,
+    numbered,
+    offset,
+    properties,
+    wait_restore_point,
+)
 
 
 @pytest.fixture
@@ -24,7 +35,16 @@ def start(new_cluster, bucket):
 
 
 def restore(cluster, bucket, *options, code=0):
-    return run("cluster", "restore", "--from", f"file://{bucket}", "--bootstrap", cluster.servers[0].bootstrap, *options, code=code)
+    return run(
+        "cluster",
+        "restore",
+        "--from",
+        f"file://{bucket}",
+        "--bootstrap",
+        cluster.servers[0].bootstrap,
+        *options,
+        code=code,
+    )
 
 
 def znode(cluster, *words):
@@ -70,7 +90,12 @@ def test_everything_returns_in_a_cluster_of_another_size(start, bucket, sizes):
     assert [restored.tool(noun, "list") for noun in ("user", "quota")] == listings
     assert "setting" in znode(restored, "get", "/app") and "retention.ms=-1" in restored.tool("topic", "describe", "t")
     assert restored.committed("g", "t") == 7
-    assert restored.committed("g", "plain") == offset(restored, "plain", EARLIEST) == offset(restored, "plain", LATEST) == 20
+    assert (
+        restored.committed("g", "plain")
+        == offset(restored, "plain", EARLIEST)
+        == offset(restored, "plain", LATEST)
+        == 20
+    )
     with share_consumer(restored.client_config(), "workers", "tasks") as worker:
         assert [task.value() for task in drain(worker, 1)] == [b"waiting"]
     producer = transactional_producer(restored, "writer")
@@ -126,8 +151,11 @@ def test_a_drill_under_load_has_whole_transactions_and_harms_neither_cluster(sta
 
 
 def test_a_restored_cluster_can_be_restored(start, bucket):
-    secured = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-               "super.users": "User:ANONYMOUS", "http.metrics.allow.anonymous": "true"}
+    secured = {
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": "User:ANONYMOUS",
+        "http.metrics.allow.anonymous": "true",
+    }
     cluster = start(1, secured)
     assert "no matching restore point" in restore(cluster, bucket, code=1).stderr
     cluster.create("t", [[1]], TIERED)
@@ -143,7 +171,7 @@ def test_a_restored_cluster_can_be_restored(start, bucket):
         cluster.crash()
         cluster = start(1, secured)
         restore(cluster, bucket)
-        cluster.tool("cluster", "restore", "--original-is-gone")
+        cluster.tool("cluster", "restore", "--original-is-gone", "--force")
     eventually(lambda: len(contents(bucket, "*/restore/*")) == 1, timeout=60, what="the collection")
     assert cluster.values("t") == cluster.values("c") == {0: [b"first", b"second"]}
     assert cluster.tool("acl", "list") == acls

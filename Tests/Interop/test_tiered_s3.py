@@ -8,8 +8,20 @@ from confluent_kafka import Producer
 from broker import eventually, needletail
 from cluster import metric
 from object_store import fault_proxy, s3_server
+from share_wire import RELEASE, Group, Session, Topic, offsets
 from share_workers import now_ms
-from tiering import EARLIEST, EARLIEST_LOCAL, MAX_TIMESTAMP, TIERED, fetch, numbered, offset, properties, wait_evicted, wait_restore_point
+from tiering import (
+    EARLIEST,
+    EARLIEST_LOCAL,
+    MAX_TIMESTAMP,
+    TIERED,
+    fetch,
+    numbered,
+    offset,
+    properties,
+    wait_evicted,
+    wait_restore_point,
+)
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +54,7 @@ def test_a_cluster_is_restored_from_s3_and_is_silent_while_idle(new_cluster, buc
     restored = new_cluster(1, properties(bucket.url("restored"))).start()
     restored.tool("cluster", "restore", "--from", bucket.url("original"))
     assert restored.values("t") == values
-    restored.tool("cluster", "restore", "--original-is-gone")
+    restored.tool("cluster", "restore", "--original-is-gone", "--force")
     restored.tool("topic", "delete", "t")
     eventually(lambda: not bucket.list("original/"), timeout=60, what="the collection")
 
@@ -64,7 +76,9 @@ def test_an_outage_affects_only_remote_reads(new_cluster, bucket, proxy, mode):
     assert [bool(part["records"]) for part in fetch(server, {("t", 0): 0, ("t", 1): 0})] == [False, True]
     time.sleep(1)
     assert offset(cluster, "t", EARLIEST_LOCAL) == 1
-    assert metric(server, "broker_remote_upload_lag_bytes") > 0 and metric(server, "broker_restore_point_age_seconds") > 1
+    assert (
+        metric(server, "broker_remote_upload_lag_bytes") > 0 and metric(server, "broker_restore_point_age_seconds") > 1
+    )
     proxy.mode = "up"
     wait_evicted(cluster, "t")
     assert cluster.values("t") == {0: [b"remote", b"later"], 1: [b"local"]}
@@ -89,7 +103,9 @@ def test_config_check_probes_the_bucket(new_cluster, bucket, proxy, monkeypatch)
     assert not bucket.list("probed/")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong-secret")
     refused = needletail("config", "check", file, "--probe-bucket")
-    assert refused.returncode == 1 and "SignatureDoesNotMatch" in refused.stderr and "wrong-secret" not in refused.stderr
+    assert (
+        refused.returncode == 1 and "SignatureDoesNotMatch" in refused.stderr and "wrong-secret" not in refused.stderr
+    )
 
 
 def test_a_lookup_of_a_local_time_needs_no_store(new_cluster, bucket, proxy):
@@ -104,3 +120,41 @@ def test_a_lookup_of_a_local_time_needs_no_store(new_cluster, bucket, proxy):
     proxy.mode = "down"
     cluster.servers[0].restart(clean=True)
     assert offset(cluster, "t", began - 1500) == offset(cluster, "t", MAX_TIMESTAMP) == 2
+
+
+def test_a_hung_store_delays_no_local_partition_of_a_forwarded_fetch(new_cluster, bucket, proxy):
+    slow = {
+        "request.forwarding": "always",
+        "remote.fetch.max.wait.ms": 600_000,
+        "min.insync.replicas": 1,
+        "remote.storage.request.timeout.ms": 600_000,
+    }
+    cluster = new_cluster(2, properties(bucket.url("forwarded")) | slow).start()
+    remote, local = Topic(cluster, [[2]], TIERED), Topic(cluster)
+    for topic in remote, local:
+        topic.fill(3)
+    wait_evicted(cluster, remote.name)
+    proxy.mode = "hang"
+    parts = fetch(cluster.servers[0], {(local.name, 0): 0, (remote.name, 0): 0}, 500)
+    assert parts[0]["records"] and not parts[1]["records"]
+
+
+@pytest.mark.parametrize("mode", ["down", "hang"])
+def test_local_tasks_pass_remote_ones_during_an_outage(new_cluster, bucket, proxy, mode):
+    cluster = new_cluster(
+        1, properties(bucket.url(f"tasks-{mode}")) | {"remote.storage.request.timeout.ms": 5000}
+    ).start()
+    topic, group = Topic(cluster, 1, TIERED), Group(cluster)
+    topic.fill(10)
+    session = Session(group, topic)
+    session.settle(session.take(10), RELEASE)
+    wait_evicted(cluster, topic.name)
+    cluster.tool("topic", "alter", topic.name, "--config", "local.retention.ms=3600000")
+    cluster.stop()
+    proxy.mode = mode
+    cluster.start()
+    topic.fill(5)
+    session = Session(group, topic)
+    assert offsets(session.take(5)) == list(range(10, 15))
+    proxy.mode = "up"
+    assert offsets(session.take(10)) == list(range(10))

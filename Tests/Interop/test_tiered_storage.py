@@ -13,8 +13,25 @@ from http_api import API
 from mirroring import RunningMirror, transactional_producer
 from share_wire import call, error
 from share_workers import drain, now_ms, share_consumer
-from tiering import (COMPACTED, EARLIEST, EARLIEST_LOCAL, FIRST_PENDING, LAST_TIERED, LATEST, MAX_TIMESTAMP, TIERED, contents,
-                     fetch, holds, leader, numbered, offset, properties, wait_evicted, wait_restore_point)
+from tiering import (
+    COMPACTED,
+    EARLIEST,
+    EARLIEST_LOCAL,
+    FIRST_PENDING,
+    LAST_TIERED,
+    LATEST,
+    MAX_TIMESTAMP,
+    TIERED,
+    contents,
+    fetch,
+    holds,
+    leader,
+    numbered,
+    offset,
+    properties,
+    wait_evicted,
+    wait_restore_point,
+)
 
 
 @pytest.fixture
@@ -41,14 +58,25 @@ def test_every_reader_gets_remote_records(start, new_cluster, tmp_path):
     cluster.crash()
     cluster.start()
 
-    expected = {EARLIEST: 0, EARLIEST_LOCAL: 3000, LAST_TIERED: 2999, FIRST_PENDING: 3000, MAX_TIMESTAMP: 2500,
-                0: 0, began + 1234: 1234, began + 2900: 2500, began + 50_001: -1}
+    expected = {
+        EARLIEST: 0,
+        EARLIEST_LOCAL: 3000,
+        LAST_TIERED: 2999,
+        FIRST_PENDING: 3000,
+        MAX_TIMESTAMP: 2500,
+        0: 0,
+        began + 1234: 1234,
+        began + 2900: 2500,
+        began + 50_001: -1,
+    }
     assert {kind: offset(cluster, "t", kind) for kind in expected} == expected
     page = API(server.http_port).get("topics/t/records", order="newest", limit=2)["items"]
     assert [record["offset"] for record in page] == [2999, 2998]
     assert cluster.values("t") == {0: values}
     for client in KafkaPython(), AioKafka(), Kcat():
-        assert [record.value for record in client.consume(server.bootstrap, "t", 0, start=1111, count=1889)] == values[1111:]
+        assert [record.value for record in client.consume(server.bootstrap, "t", 0, start=1111, count=1889)] == values[
+            1111:
+        ]
 
     cluster.tool("config", "set", "--group", "workers", "share.auto.offset.reset=by_duration:PT1H")
     with share_consumer(cluster.client_config(), "workers", "t") as worker:
@@ -56,7 +84,9 @@ def test_every_reader_gets_remote_records(start, new_cluster, tmp_path):
 
     target = new_cluster(1).start()
     with RunningMirror(cluster, target, tmp_path, "--topic", "t"):
-        eventually(lambda: "t" in target.topics() and offset(target, "t", LATEST) == 3000, timeout=60, what="the mirror")
+        eventually(
+            lambda: "t" in target.topics() and offset(target, "t", LATEST) == 3000, timeout=60, what="the mirror"
+        )
     assert target.values("t") == {0: values}
 
 
@@ -98,7 +128,9 @@ def test_deletions_leave_no_objects(start, bucket):
             wait_evicted(cluster, name)
     assert all(holds(bucket, b"old" + name.encode()) for name in names)
 
-    cluster.tool("topic", "alter", "trimmed", "--config", "remote.log.copy.disable=true", "--config", "local.retention.ms=-2")
+    cluster.tool(
+        "topic", "alter", "trimmed", "--config", "remote.log.copy.disable=true", "--config", "local.retention.ms=-2"
+    )
     cluster.write("trimmed", {0: [b"local"]})
     cluster.tool("topic", "trim", "trimmed", "--partition", 0, "--before", 1, "--yes")
     assert error(fetch(cluster.servers[0], {("trimmed", 0): 0})[0]) == "OFFSET_OUT_OF_RANGE"
@@ -108,8 +140,11 @@ def test_deletions_leave_no_objects(start, bucket):
     assert "remote.log.delete.on.disable" in cluster.tool(*off, code=1)
     cluster.tool(*off, "--config", "remote.log.delete.on.disable=true")
     cluster.tool("topic", "delete", "deleted")
-    eventually(lambda: sorted(path.suffix for path in contents(bucket)) == [".log", ".log", ".manifest", ".manifest"],
-               timeout=60, what="the collection")
+    eventually(
+        lambda: sorted(path.suffix for path in contents(bucket)) == [".log", ".log", ".manifest", ".manifest"],
+        timeout=60,
+        what="the collection",
+    )
     assert [cluster.values(name)[0] for name in names[:4]] == [[b"newtrimmed", b"local"], [b"newsized"], [], []]
 
     cluster.tool("topic", "alter", "disabled", "--config", "remote.storage.enable=true")
@@ -219,3 +254,19 @@ def test_a_cluster_whose_disks_were_rolled_back_leaves_the_bucket_alone(start, b
     cluster.start().write("t", {0: [b"other"]})
     eventually(lambda: logged(server, "cloned or rolled back"), timeout=30)
     assert before.items() <= contents(bucket).items()
+
+
+def test_a_batch_larger_than_the_cache_and_from_the_future_is_evicted_and_read(start):
+    cluster = start(1, {"remote.storage.cache.bytes": 1 << 20, "message.max.bytes": 3 << 20})
+    cluster.create("t", [[1]], TIERED | {"segment.bytes": str(4 << 20), "message.timestamp.after.max.ms": str(2**62)})
+    producer = Producer(cluster.client_config({"message.max.bytes": 3 << 20}))
+    producer.produce("t", bytes(2 << 20), timestamp=2 * now_ms())
+    assert producer.flush(30) == 0
+    wait_evicted(cluster, "t")
+    assert cluster.values("t") == {0: [bytes(2 << 20)]}
+
+
+def test_the_dead_letters_of_a_tiered_queue_are_tiered(start):
+    cluster = start()
+    cluster.tool("queue", "create", "jobs", "--config", "remote.storage.enable=true")
+    assert "remote.storage.enable=true" in cluster.tool("topic", "describe", "jobs.dead")

@@ -11,17 +11,26 @@ from share_wire import Fields, call
 
 EARLIEST, LATEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LAST_TIERED, FIRST_PENDING = -2, -1, -3, -4, -5, -6
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": "1", "segment.bytes": str(1 << 20)}
-COMPACTED = {"remote.storage.enable": "true", "cleanup.policy": "compact", "max.compaction.lag.ms": "500",
-             "delete.retention.ms": "500"}
+COMPACTED = {
+    "remote.storage.enable": "true",
+    "cleanup.policy": "compact",
+    "max.compaction.lag.ms": "500",
+    "delete.retention.ms": "500",
+}
 
 
 def properties(url: str) -> dict[str, Any]:
     return {
-        "remote.log.storage.system.enable": "true", "remote.storage.url": url,
-        "remote.log.manager.task.interval.ms": 200, "remote.storage.upload.interval.ms": 1000,
-        "log.retention.check.interval.ms": 100, "replica.high.watermark.checkpoint.interval.ms": 100,
-        "log.cleaner.backoff.ms": 200, "log.segment.delete.delay.ms": 100,
-        "offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2,
+        "remote.log.storage.system.enable": "true",
+        "remote.storage.url": url,
+        "remote.log.manager.task.interval.ms": 200,
+        "remote.storage.upload.interval.ms": 1000,
+        "log.retention.check.interval.ms": 100,
+        "replica.high.watermark.checkpoint.interval.ms": 100,
+        "log.cleaner.backoff.ms": 200,
+        "log.segment.delete.delay.ms": 100,
+        "offsets.topic.num.partitions": 2,
+        "transaction.state.log.num.partitions": 2,
         "share.coordinator.state.topic.num.partitions": 1,
     }
 
@@ -49,8 +58,10 @@ def offset(cluster: Cluster, topic: str, timestamp: int, partition: int = 0) -> 
 
 
 def fetch(server: NeedletailServer, positions: dict[tuple[str, int], int], wait_ms: int = 0) -> list[Fields]:
-    topics = [{"topic": topic, "partitions": [{"partition": index, "fetchOffset": at, "partitionMaxBytes": 1 << 20}]}
-              for (topic, index), at in positions.items()]
+    topics = [
+        {"topic": topic, "partitions": [{"partition": index, "fetchOffset": at, "partitionMaxBytes": 1 << 20}]}
+        for (topic, index), at in positions.items()
+    ]
     response = call(server, "Fetch", 12, maxWaitMs=wait_ms, minBytes=1, topics=topics)
     return [partition for topic in response["responses"] for partition in topic["partitions"]]
 
@@ -58,15 +69,23 @@ def fetch(server: NeedletailServer, positions: dict[tuple[str, int], int], wait_
 def wait_evicted(cluster: Cluster, topic: str) -> None:
     """Until the leaders have all records in the bucket only."""
     partitions = range(len(cluster.topics()[topic]))
-    eventually(lambda: all(offset(cluster, topic, EARLIEST_LOCAL, p) == offset(cluster, topic, LATEST, p) for p in partitions),
-               timeout=60, every=0.2, what="local retention")
+    eventually(
+        lambda: all(offset(cluster, topic, EARLIEST_LOCAL, p) == offset(cluster, topic, LATEST, p) for p in partitions),
+        timeout=60,
+        every=0.2,
+        what="local retention",
+    )
 
 
 def wait_restore_point(cluster: Cluster) -> None:
     """Until one has begun after this call, and is complete. The gauge can be a task interval old."""
     since = time.monotonic() + 1
-    eventually(lambda: time.monotonic() - metric(cluster.running[0], "broker_restore_point_age_seconds") > since,
-               timeout=60, every=0.2, what="a restore point")
+    eventually(
+        lambda: time.monotonic() - metric(cluster.running[0], "broker_restore_point_age_seconds") > since,
+        timeout=60,
+        every=0.2,
+        what="a restore point",
+    )
 
 
 def contents(bucket: Path, pattern: str = "*/topics/*/*/*") -> dict[Path, bytes]:

@@ -87,6 +87,20 @@ struct RemoteControllerTests {
         #expect(cluster.image.remote[key] == RemoteLogState(start: 30))
     }
 
+    @Test func `the first marker counts, and a repeated reset forgets nothing more`() throws {
+        var cluster = try Cluster.tiered()
+        try cluster.createTiered()
+        for marker: UInt64 in [7, 8] { try cluster.remote(.markStore(marker)) }
+        _ = try cluster.upload(to: 10, after: nil)
+        try cluster.remote(.resetStore(7))
+        #expect(cluster.image.remote.uploadedPartitions.isEmpty)
+        try cluster.remote(.markStore(9))
+        _ = try cluster.upload(to: 10, after: nil)
+        try cluster.remote(.resetStore(7))
+        #expect(
+            cluster.image.remote.uploadedPartitions.count == 1 && cluster.image.remote.schedule.marker == 9)
+    }
+
     @Test func `a leader change fails a restore point that is taking its offsets`() throws {
         var cluster = try Cluster.tiered()
         try cluster.createTiered()

@@ -5,8 +5,8 @@ package import Requests
 package import Upkeep
 package import Vocabulary
 
-/// RestoreCluster (9005): fills an empty cluster from a restore point, or takes over the original's objects.
-package final class RestoreClusterHandler: AnyBrokerHandler {
+/// RestoreCluster (9005): fills an empty cluster from a restore point, takes over the original's objects, or resets a lost bucket.
+package final class RestoreClusterHandler: APIHandler {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
 
@@ -19,6 +19,14 @@ package final class RestoreClusterHandler: AnyBrokerHandler {
         [Access(.alter, .cluster), .clusterAction]
     }
 
+    /// Each broker must check its own store before a reset, also behind a shared address.
+    package static func route(_ request: RestoreClusterRequest, with router: Router) -> Route<
+        RestoreClusterRequest
+    > {
+        guard request.resetsBucket else { return Route(to: .here) }
+        return router.intendedBroker.map { Route(to: $0) } ?? Route(rejecting: .brokerNotAvailable)
+    }
+
     package static func errorResponse(to request: RestoreClusterRequest, _ error: ErrorCode, version: Int16)
         -> RestoreClusterResponse
     {
@@ -28,19 +36,21 @@ package final class RestoreClusterHandler: AnyBrokerHandler {
     }
 
     package func handle(_ request: RestoreClusterRequest, _ reply: Reply<RestoreClusterResponse>) {
-        let restore = ClusterRestore(loop: loop, controller: controller) { result in
+        func respond(_ result: Result<RestorePlan?, MetadataError>) {
             var response = (try? result.get()).map(Self.describe) ?? RestoreClusterResponse()
             if case .failure(let error) = result {
                 (response.errorCode, response.errorMessage) = (error.code.rawValue, error.message)
             }
             reply.send(response)
         }
-        if request.originalIsGone {
-            return restore.ownSources(force: request.force, isDryRun: request.validateOnly)
+        let ownership = BucketOwnership(loop: loop, controller: controller, isDryRun: request.validateOnly) {
+            respond($0.map { .failure($0) } ?? .success(nil))
         }
-        restore.restore(
+        if request.resetsBucket { return ownership.resetStore() }
+        if request.originalIsGone { return ownership.ownSources(force: request.force) }
+        ClusterRestore(loop: loop, controller: controller, completion: respond).restore(
             from: request.url, history: request.history == .zero ? nil : request.history,
-            isDryRun: request.validateOnly)
+            isDryRun: request.validateOnly, acceptsDamage: request.force)
     }
 
     private static func describe(_ plan: RestorePlan) -> RestoreClusterResponse {
@@ -69,8 +79,10 @@ extension RestoreClusterHandler: AuditedHandler {
         _ request: RestoreClusterRequest, _ response: RestoreClusterResponse, version: Int16
     ) -> [AdminChange] {
         let change =
-            request.originalIsGone
-            ? "take over the original cluster's objects" : "restore history \(response.history)"
+            request.resetsBucket
+            ? "reset the bucket"
+            : request.originalIsGone
+                ? "take over the original cluster's objects" : "restore history \(response.history)"
         return request.validateOnly
             ? [] : [AdminChange(Access(.alter, .cluster), change, error: response.errorCode)]
     }

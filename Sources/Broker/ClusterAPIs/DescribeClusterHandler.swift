@@ -51,6 +51,7 @@ package final class DescribeClusterHandler: APIHandler {
         if request.includeStatistics {
             response.statistics = .init(for: request, of: loop)
             response.unresolvedTails = .init(on: loop.broker.disks)
+            if !isController { response.tieringProblems = .init(of: loop) }
             response.faults = loop.broker.faults(at: loop.now).map { fault in
                 var entry = DescribeClusterResponse.Fault()
                 (entry.nodeId, entry.cause, entry.detail) = (

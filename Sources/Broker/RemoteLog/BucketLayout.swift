@@ -13,6 +13,10 @@ package struct BucketLayout: Sendable {
     package var points: String { root + "restore/" }
     package var parts: String { root + "parts/" }
     package var leases: String { root + "leases/" }
+    package var cluster: String { root + "cluster/" }
+    package var heartbeat: String { cluster + "heartbeat" }
+
+    package func marker(_ id: UInt64) -> String { cluster + "marker-" + String(id, radix: 16) }
 
     package func prefix(of key: TopicIDPartition) -> String { "\(topics)\(key.topic)/\(key.partition)/" }
 

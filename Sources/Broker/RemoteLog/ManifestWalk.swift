@@ -14,7 +14,7 @@ package struct ManifestWalk {
     ) throws(RemoteError) {
         func visitAll(_ segments: [Extent]) {
             for segment in segments {
-                visit(segment.name, .log)
+                if !segment.blocks.isEmpty { visit(segment.name, .log) }
                 if segment.hasAborted { visit(segment.name, .aborted) }
             }
         }

@@ -1,4 +1,5 @@
 package import CommitLog
+package import Metadata
 package import Ports
 package import Vocabulary
 
@@ -29,6 +30,8 @@ package final class RemoteObjects {
     package private(set) var wanted: [RemoteItem] = []
     /// Likely to be wanted soon.
     package var readAhead: [RemoteItem] = []
+    /// Where other histories are, if not where the metadata says.
+    package var sources: [RemoteSource]?
     let cache: RemoteCache
     private var now: Instant
     /// Safe from eviction, so that each repetition gets further.

@@ -22,6 +22,7 @@ package struct ClusterDiagnosis {
         /// Directories whose free space is below or near their broker's `log.dir.min.free.bytes`.
         package var fullDirectories: [Int32: [String]] = [:]
         package var unresolvedTails: [Int32: DescribeClusterResponse.UnresolvedTails] = [:]
+        package var tieringProblems: [Int32: [DescribeClusterResponse.TieringProblem]] = [:]
         /// Nil when no quorum leader responded.
         package var quorum: DescribeQuorumResponse.PartitionData?
         package var topics: [String: ClusterView.Topic] = [:]
@@ -83,6 +84,7 @@ package struct ClusterDiagnosis {
         checkPartitions(partitions)
         checkSoleReplicas(partitions)
         problems += TruncationFinding.findings(of: facts.unresolvedTails)
+        problems += TieringFinding.findings(of: facts.tieringProblems)
         checkInternalTopics()
         if facts.isQuorumOnly {
             notes.append(

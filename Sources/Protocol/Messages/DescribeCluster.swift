@@ -111,6 +111,7 @@ package struct DescribeClusterResponse: ResponseMessage {
     package var statistics: Statistics = Statistics()
     package var faults: [Fault] = []
     package var unresolvedTails: UnresolvedTails = UnresolvedTails()
+    package var tieringProblems: [TieringProblem] = []
 
     package init() {}
 
@@ -135,6 +136,8 @@ package struct DescribeClusterResponse: ResponseMessage {
                 self.faults = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 9, "DescribeClusterResponse.faults")
             case 9002:
                 self.unresolvedTails = try UnresolvedTails(frame, &at, version: version)
+            case 9003:
+                self.tieringProblems = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeClusterResponse.tieringProblems")
             default:
                 at = tag.end
             }
@@ -161,6 +164,9 @@ package struct DescribeClusterResponse: ResponseMessage {
         if self.unresolvedTails != UnresolvedTails() {
             size += taggedFieldSize(9002, byteCount: self.unresolvedTails.size(version: version))
         }
+        if !self.tieringProblems.isEmpty {
+            size += taggedFieldSize(9003, byteCount: arraySize(self.tieringProblems, version: version, flexible: true))
+        }
         return size
     }
 
@@ -180,6 +186,7 @@ package struct DescribeClusterResponse: ResponseMessage {
         if self.statistics != Statistics() { tags += 1 }
         if !self.faults.isEmpty { tags += 1 }
         if self.unresolvedTails != UnresolvedTails() { tags += 1 }
+        if !self.tieringProblems.isEmpty { tags += 1 }
         writeUVarint(tags, out, &at)
         if self.statistics != Statistics() {
             writeTag(9000, byteCount: self.statistics.size(version: version), out, &at)
@@ -192,6 +199,10 @@ package struct DescribeClusterResponse: ResponseMessage {
         if self.unresolvedTails != UnresolvedTails() {
             writeTag(9002, byteCount: self.unresolvedTails.size(version: version), out, &at)
             self.unresolvedTails.write(out, &at, version: version)
+        }
+        if !self.tieringProblems.isEmpty {
+            writeTag(9003, byteCount: arraySize(self.tieringProblems, version: version, flexible: true), out, &at)
+            writeArray(self.tieringProblems, out, &at, version: version, flexible: true)
         }
     }
 
@@ -365,6 +376,35 @@ package struct DescribeClusterResponse: ResponseMessage {
             writeStrings(self.fullDirectories, out, &at, flexible: true)
             writeArray(self.traffic, out, &at, version: version, flexible: true)
             writeArray(self.clients, out, &at, version: version, flexible: true)
+            writeUVarint(0, out, &at)
+        }
+    }
+
+    package struct TieringProblem: Message {
+        package var code: String = ""
+        package var message: String = ""
+
+        package init() {}
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.code = try readString(frame, &at, flexible: true, "DescribeClusterResponse.tieringProblems.code")
+            self.message = try readString(frame, &at, flexible: true, "DescribeClusterResponse.tieringProblems.message")
+            try skipTags(frame, &at, "DescribeClusterResponse.tieringProblems")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 1
+            size += stringSize(self.code, flexible: true)
+            size += stringSize(self.message, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeString(self.code, out, &at, flexible: true)
+            writeString(self.message, out, &at, flexible: true)
             writeUVarint(0, out, &at)
         }
     }

@@ -15,6 +15,7 @@ package struct RestoreClusterRequest: RequestMessage {
     package var validateOnly: Bool = false
     package var originalIsGone: Bool = false
     package var force: Bool = false
+    package var resetsBucket: Bool = false
 
     package init() {}
 
@@ -25,12 +26,13 @@ package struct RestoreClusterRequest: RequestMessage {
         self.validateOnly = try readBool(frame, &at, "RestoreClusterRequest.validateOnly")
         self.originalIsGone = try readBool(frame, &at, "RestoreClusterRequest.originalIsGone")
         self.force = try readBool(frame, &at, "RestoreClusterRequest.force")
+        self.resetsBucket = try readBool(frame, &at, "RestoreClusterRequest.resetsBucket")
         try skipTags(frame, &at, "RestoreClusterRequest")
     }
 
     @_optimize(none)
     package func size(version: Int16) -> Int {
-        var size: Int = 20
+        var size: Int = 21
         size += stringSize(self.url, flexible: true)
         return size
     }
@@ -42,6 +44,7 @@ package struct RestoreClusterRequest: RequestMessage {
         writeBool(self.validateOnly, out, &at)
         writeBool(self.originalIsGone, out, &at)
         writeBool(self.force, out, &at)
+        writeBool(self.resetsBucket, out, &at)
         writeUVarint(0, out, &at)
     }
 }

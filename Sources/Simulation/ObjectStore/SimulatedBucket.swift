@@ -43,7 +43,7 @@ final class SimulatedBucket {
                 manifestOffsets[directory] = offset
             }
             if let old = objects.updateValue(bytes, forKey: root + key), old != bytes,
-                !key.split(separator: "/").contains("leases")
+                !key.split(separator: "/").contains("leases"), !key.hasSuffix("/heartbeat")
             {
                 throw Violation("objects are never overwritten", key)
             }

@@ -27,16 +27,17 @@ private struct Fixture {
     /// With an empty cache.
     func read<Value>(_ body: (RemoteIndex) throws -> Value) throws -> (value: Value, requests: Int) {
         let view = RemoteObjects(RemoteCache(), now: start)
-        for requests in 0... {
+        var requests = 0
+        while true {
             do {
                 return (try body(RemoteIndex(key, try #require(state.manifest), view)), requests)
             } catch RemoteError.pending {
                 let item = try #require(view.wanted.first)
                 let loaded = objects[item.key].map { item.decode(Array($0[item.range.bytes])) }
                 view.pin(item, loaded ?? .failure(ObjectError(.notFound, item.key)), now: start)
+                requests += 1
             }
         }
-        fatalError()
     }
 
     mutating func nextBatch() -> [UInt8] {

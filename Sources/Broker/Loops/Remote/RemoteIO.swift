@@ -1,5 +1,5 @@
 import CommitLog
-import Metadata
+package import Metadata
 package import Partitions
 package import Ports
 package import RemoteLog
@@ -93,7 +93,7 @@ package final class RemoteIO {
     ) {
         let objects = operation.objects
         if let item = objects.wanted.first {
-            let isLoading = load(item) { [unowned self] in
+            let isLoading = load(item, from: objects.sources) { [unowned self] in
                 objects.pin(item, $0, now: now)
                 resume(operation, completion)
             }
@@ -115,12 +115,14 @@ package final class RemoteIO {
 
     package func readAhead(for objects: RemoteObjects) {
         for item in exchange(&objects.readAhead, with: []) {
-            guard load(item, completion: nil) else { return }
+            guard load(item, from: objects.sources, completion: nil) else { return }
         }
     }
 
     /// - Returns: false if the caller must try again later. `completion` is not called then.
-    package func load(_ item: RemoteItem, completion: ((RemoteCache.Loaded) -> Void)?) -> Bool {
+    package func load(
+        _ item: RemoteItem, from sources: [RemoteSource]? = nil, completion: ((RemoteCache.Loaded) -> Void)?
+    ) -> Bool {
         let (remote, waiter) = (broker.remote, completion.map { LoopCallback(on: loop, $0) })
         let isLimited = loop != .control && item.hasRecords
         switch remote.cache.admit(
@@ -132,7 +134,9 @@ package final class RemoteIO {
         case .cached(let loaded): if let waiter { turn.emit(.post(waiter.mail(loaded))) }
         case .admitted:
             if isLimited { remote.fetchRate.charge(item.range.bytes.count, at: now) }
-            let url = broker.topology.current().image.remote.source(item.name.history)?.url
+            let url = (sources ?? broker.topology.current().image.remote.sources).first {
+                $0.history == item.name.history
+            }?.url
             send(.get(item.key, item.range.bytes), at: url, decode: { item.decode($0.bytes) }) {
                 [unowned self] loaded in
                 for case let waiter as LoopCallback<RemoteCache.Loaded> in remote.cache.complete(
@@ -155,7 +159,7 @@ package final class RemoteIO {
         turn.log(
             error.isDataLoss ? .error : .warning,
             error.isDataLoss
-                ? "Remote data is missing or corrupt. Put the object back, or skip it with 'needletail topic trim'."
+                ? "Remote data is missing or corrupt. If 'needletail cluster status' accepts the store, put the object back or skip it with 'needletail topic trim'."
                 : "Cannot read from the object store.",
             [("reason", error.description), ("reads", "\(count)")])
     }

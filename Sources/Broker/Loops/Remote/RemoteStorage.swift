@@ -1,3 +1,4 @@
+package import Ports
 package import RemoteLog
 import Synchronization
 
@@ -20,6 +21,10 @@ package final class RemoteStorage: Sendable {
         package var uploadIntervalMs: Int64?
         /// Without a restore point, the time since the broker began to use tiered storage.
         package var restorePointAgeMs: Int64 = 0
+        /// Of the last check of the store's marker. `notFound` means that it is not this cluster's store.
+        package var storeError: ObjectError?
+        /// Why one of the `restoringPartitions` makes no progress.
+        package var downloadProblem: String?
     }
 
     package let cache: RemoteCache = RemoteCache()

@@ -45,7 +45,7 @@ final class UploadSkipper {
             if case .failure(let error) = result, let count = failureLine.occurred(at: loop.now) {
                 loop.turn.log(
                     .warning,
-                    "Cannot load producer state from the object store; the follower copies its leader's local log without it.",
+                    "Cannot load producer state from the object store; the follower copies its leader's local log, and cannot detect retries of earlier batches.",
                     partition.id.logFields + [("reason", "\(error)"), ("partitions", "\(count)")])
             }
             completion(producers)

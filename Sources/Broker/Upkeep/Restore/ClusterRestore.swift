@@ -20,6 +20,7 @@ package final class ClusterRestore {
     /// Nil for this cluster's own store.
     private var url: String?
     private var isDryRun: Bool = false
+    private var acceptsDamage: Bool = false
     private var warnings: [String] = []
 
     package init(
@@ -39,7 +40,8 @@ package final class ClusterRestore {
 
     /// - Parameter history: nil if the location has only one.
     @_optimize(none)
-    package func restore(from location: String, history: UUID128?, isDryRun: Bool) {
+    package func restore(from location: String, history: UUID128?, isDryRun: Bool, acceptsDamage: Bool) {
+        self.acceptsDamage = acceptsDamage
         do { try loop.image.require(.tieredStorage) } catch { return completion(.failure(error)) }
         guard loop.configs.remote.isEnabled else {
             return fail(.invalidConfig, "Tiered storage is disabled: \(ObjectError.noStore).")
@@ -52,7 +54,7 @@ package final class ClusterRestore {
         if let source = unfinished, let name = source.point, history ?? source.history == source.history {
             url = source.url
             return steps.point(BucketLayout(source.history).points + name, at: url) {
-                self.plan((source.history, name, $0, $1))
+                self.audit((source.history, name, $0, $1))
             }
         }
         steps.send(.listDirectories(prefix: ""), at: url) { [self] listed in
@@ -94,6 +96,11 @@ package final class ClusterRestore {
             candidates.removeAll(where: \.image.topics.isEmpty)
         }
         guard let only = candidates.first else {
+            if isDryRun, found.contains(where: { $0.history == loop.image.history?.id }) {
+                return fail(
+                    .resourceNotFound,
+                    "The only restore point at \(location) is this cluster's own, and has no records yet.")
+            }
             return fail(
                 .resourceNotFound, "There is no matching restore point of another cluster at \(location).")
         }
@@ -118,7 +125,7 @@ package final class ClusterRestore {
             guard isDryRun else { return completion(.failure(error)) }
             warnings.append(error.message)
         }
-        isDryRun ? plan(only) : lease(only, attempt: 1)
+        isDryRun ? audit(only) : lease(only, attempt: 1)
     }
 
     /// The original looks for leases after it has written a newer point, so one on the newest is in time.
@@ -132,10 +139,10 @@ package final class ClusterRestore {
                 warnings.append(
                     "Cannot write a lease (\(error)). If the original cluster runs, it will delete objects that this one needs."
                 )
-                return plan(candidate)
+                return audit(candidate)
             }
             steps.list(BucketLayout(candidate.history).points, at: url) { [self] keys in
-                if keys.last.map(BucketLayout.fileName) == candidate.name { return plan(candidate) }
+                if keys.last.map(BucketLayout.fileName) == candidate.name { return audit(candidate) }
                 newestPoint(of: candidate.history) { [self] newer in
                     guard let newer, attempt < Self.attemptsMax else {
                         return fail(.requestTimedOut, "The restore point keeps changing. Try again.")
@@ -144,6 +151,44 @@ package final class ClusterRestore {
                 }
             }
         }
+    }
+
+    @_optimize(none)
+    private func audit(_ candidate: Candidate, attempt: Int = 1) {
+        let source = RemoteSource(history: candidate.history, url: url, point: candidate.name)
+        RestorePointAudit(of: candidate.image.remote, in: source.withAncestors(in: candidate.image), steps) {
+            [self] findings in
+            if findings.isEmpty { return plan(candidate) }
+            guard isDryRun else { return report(findings, of: candidate) }
+            // A dry run has no lease, so the original may have moved on.
+            newestPoint(of: candidate.history) { [self] newer in
+                guard let newer, newer.name != candidate.name, attempt < Self.attemptsMax else {
+                    return report(findings, of: candidate)
+                }
+                audit(newer, attempt: attempt + 1)
+            }
+        }.advance()
+    }
+
+    @_optimize(none)
+    private func report(_ findings: RestorePointAudit.Findings, of candidate: Candidate) {
+        var (candidate, lines) = (candidate, [String]())
+        for (key, damage) in findings.sorted(by: { $0.key < $1.key }) {
+            let name = "\(candidate.image.topic(key.topic)?.name ?? "")-\(key.partition)"
+            lines.append(
+                "\(name) loses \(damage.losesAll ? "all" : "some of") its records: \(damage.reason).")
+            guard damage.losesAll, let end = candidate.image.remote[key]?.requiredEnd else { continue }
+            candidate.image.replay(
+                .remote(.log(key, RemoteLogState(start: end))), at: candidate.image.lastOffset + 1)
+        }
+        guard acceptsDamage else {
+            return fail(
+                .kafkaStorageError,
+                "The restore point is incomplete. \(lines[0]) Partitions affected: \(lines.count). Put the objects back, or restore the rest with --force. '--force --dry-run' lists the losses."
+            )
+        }
+        warnings += lines
+        plan(candidate)
     }
 
     @_optimize(none)
@@ -197,28 +242,6 @@ package final class ClusterRestore {
     private func submit(_ command: RemoteCommand, then next: @escaping () -> Void) {
         controller.submit(.remote(command)) { [self] outcome in
             if let error = outcome.error { completion(.failure(error)) } else { next() }
-        }
-    }
-
-    // MARK: - Taking over
-
-    /// From now on this cluster deletes the objects of its sources that it does not use.
-    @_optimize(none)
-    package func ownSources(force: Bool, isDryRun: Bool) {
-        let remote = loop.image.remote
-        guard !remote.sources.isEmpty, remote.schedule.restoring == nil else {
-            return fail(.invalidRequest, "This cluster has no completed restore or recovery.")
-        }
-        inSequence(remote.sources.filter { !$0.isOwned && !force }[...]) { [self] source, next in
-            steps.list(BucketLayout(source.history).points, at: source.url) { [self] keys in
-                guard keys.last.map(BucketLayout.fileName) ?? "" > source.point ?? "" else { return next() }
-                fail(
-                    .policyViolation,
-                    "History \(source.history) has a newer restore point than the one restored, so its cluster may still run. To delete its newer data, add --force."
-                )
-            }
-        } then: { [self] in
-            isDryRun ? completion(.success(nil)) : submit(.ownSources) { self.completion(.success(nil)) }
         }
     }
 }

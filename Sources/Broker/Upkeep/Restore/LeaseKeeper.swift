@@ -11,11 +11,13 @@ struct Lease {
     let holder: UUID128
 
     func renewal(in history: UUID128, on loop: ControlEnvironment) -> ObjectRequest.Operation {
-        .put(
-            "\(BucketLayout(history).leases)\(point).\(holder)",
-            ChecksummedFile.encode {
-                $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs)
-            })
+        .put("\(BucketLayout(history).leases)\(point).\(holder)", Self.contents(on: loop))
+    }
+
+    fileprivate static func contents(on loop: ControlEnvironment) -> [UInt8] {
+        ChecksummedFile.encode {
+            $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs)
+        }
     }
 
     /// A corrupt lease does not expire.
@@ -29,21 +31,34 @@ struct Lease {
     }
 }
 
-/// Renews a restored cluster's leases until it owns its sources.
+/// Renews the cluster's heartbeat, and a restored cluster's leases until it owns its sources.
 final class LeaseKeeper {
     private let loop: ControlEnvironment
     private var renewedAt: [UUID128: Instant] = [:]
+    private var heartbeatAt: Instant?
     private var failureLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment) { self.loop = loop }
+
+    private func isDue(_ last: Instant?) -> Bool {
+        last.map { loop.now.milliseconds(since: $0) >= loop.configs.remote.leaseMs / 4 } ?? true
+    }
+
+    /// An idle cluster writes no restore points, so only this tells a restored copy that the original still runs.
+    func sendHeartbeatIfDue() {
+        guard isDue(heartbeatAt), let history = loop.image.history else { return }
+        heartbeatAt = loop.now
+        loop.remote.send(.put(BucketLayout(history.id).heartbeat, Lease.contents(on: loop))) {
+            [unowned self] in
+            if case .failure = $0 { heartbeatAt = nil }
+        }
+    }
 
     @_optimize(none)
     func renewIfDue() {
         for source in loop.image.remote.sources where !source.isOwned {
             guard let point = source.point, let own = loop.image.history?.id,
-                renewedAt[source.history].map({
-                    loop.now.milliseconds(since: $0) >= loop.configs.remote.leaseMs / 4
-                }) ?? true
+                isDue(renewedAt[source.history])
             else { continue }
             renewedAt[source.history] = loop.now
             loop.remote.send(

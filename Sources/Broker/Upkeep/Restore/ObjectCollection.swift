@@ -86,7 +86,12 @@ final class ObjectCollection {
                     guard let oldest = points.first else { return next() }
                     // A history that was just taken over needs a full sweep.
                     previous = nil
-                    guard isOwn else { return next() }
+                    guard isOwn else {
+                        // Without its marker, an original that returns stops uploading, and keeps its local records.
+                        return steps.list(layout.cluster, at: source.url, where: { _ in true }) { [self] in
+                            steps.delete($0[...], at: source.url, then: next)
+                        }
+                    }
                     steps.onDataLoss { _ in next() }.point(oldest) { [self] _, found in
                         previous = found.remote
                         next()

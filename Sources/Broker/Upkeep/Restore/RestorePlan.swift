@@ -35,10 +35,7 @@ package struct RestorePlan {
         into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64)
     ) throws {
         (clusterID, history, time) = (point.clusterID, source.history, point.time)
-        let inherited = image.remote.sources.map {
-            RemoteSource(history: $0.history, url: $0.url ?? source.url, point: $0.point)
-        }
-        add((inherited + [source]).map { .remote(.source($0)) })
+        add(source.withAncestors(in: image).map { .remote(.source($0)) })
         add([
             .producerIDsAllocated(
                 to: .none, epoch: -1,
@@ -146,5 +143,13 @@ package struct RestorePlan {
         if plan.changesNothing { return }
         try plan.forEachStep { znodeSteps.append($0) }
         znodeSteps.append(plan.publication)
+    }
+}
+
+extension RemoteSource {
+    /// The sources of a cluster that is restored from this one, whose restore point is `image`.
+    func withAncestors(in image: ClusterImage) -> [RemoteSource] {
+        image.remote.sources.map { RemoteSource(history: $0.history, url: $0.url ?? url, point: $0.point) }
+            + [self]
     }
 }

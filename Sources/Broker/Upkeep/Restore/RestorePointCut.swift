@@ -53,6 +53,9 @@ final class RestorePointCut {
     @_optimize(none)
     private func enter(_ phase: RestoreSchedule.Phase, of attempt: Attempt) {
         guard loop.configs.remote.isEnabled else { return fail(attempt, ObjectError.noStore.description) }
+        if let error = loop.broker.remote.counters.storeError, error.reason == .notFound {
+            return fail(attempt, error.description)
+        }
         guard phase.rawValue == attempt.phase.map({ $0.rawValue + 1 }) ?? 0,
             dataLoops.allSatisfy(loop.broker.earlyCopies.hasBegun)
         else { return fail(attempt, "it was starting") }

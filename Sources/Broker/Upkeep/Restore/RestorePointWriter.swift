@@ -15,6 +15,7 @@ final class RestorePointWriter {
 
     private let loop: ControlEnvironment
     private let controller: ControllerClient
+    private let store: StoreMonitor
     private var random: SeededGenerator
     private var writtenID: Int64?
     /// Of the last attempt that this process began. An earlier process may already have written any other.
@@ -25,7 +26,8 @@ final class RestorePointWriter {
     private var failureLine: RepeatedLine = RepeatedLine()
     private(set) var nextWake: Instant?
 
-    init(loop: ControlEnvironment, controller: ControllerClient, seed: UInt64) {
+    init(loop: ControlEnvironment, controller: ControllerClient, store: StoreMonitor, seed: UInt64) {
+        self.store = store
         (self.loop, self.controller, random) = (loop, controller, SeededGenerator(seed: seed))
     }
 
@@ -118,7 +120,10 @@ final class RestorePointWriter {
                 upload(point, digest: digest, attempt, configs.image, steps)
             }
         }
-        loop.post(.quorum(.copyZnodes(callback)))
+        store.prepare { [unowned self] in
+            if let error = $0 { return steps.fail(.store(error)) }
+            loop.post(.quorum(.copyZnodes(callback)))
+        }
     }
 
     @_optimize(none)
@@ -129,10 +134,7 @@ final class RestorePointWriter {
         let layout = BucketLayout(image.history?.id ?? .zero)
         var parts: [[UInt8]] = []
         inSequence(attempt.parts[...]) { part, next in
-            let hint = "; check that \(TieringConfig.url) is the same store on all brokers"
-            steps.onDataLoss { steps.fail(.store(ObjectError(.notFound, "\($0)" + hint))) }.send(
-                .get(layout.key(of: part), nil)
-            ) {
+            steps.send(.get(layout.key(of: part), nil)) {
                 parts.append($0.bytes)
                 next()
             }
@@ -144,7 +146,10 @@ final class RestorePointWriter {
                 checkForks(attempt, image, steps) { [unowned self] in
                     steps.send(.put(layout.points + attempt.name, bytes)) { [unowned self] _ in
                         checkForks(attempt, image, steps) { [unowned self] in
-                            submit(.finishPoint(id: attempt.id, digest: digest), attempt)
+                            store.verify { [unowned self] in
+                                if let error = $0 { return steps.fail(.store(error)) }
+                                submit(.finishPoint(id: attempt.id, digest: digest), attempt)
+                            }
                         }
                     }
                 }

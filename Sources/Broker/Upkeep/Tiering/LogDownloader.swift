@@ -9,7 +9,7 @@ import Vocabulary
 /// Restores the elected replicas that lack uploaded records, after a cluster restore or an unclean election, and then
 /// lets them lead. Otherwise they would write other records at the same offsets.
 final class LogDownloader {
-    private struct Task {
+    private struct Job {
         let partition: Partition
         let epoch: LeaderEpoch
         /// Continues after a failed request.
@@ -25,9 +25,10 @@ final class LogDownloader {
     private let loop: ControlEnvironment
     private let roles: ReplicaRoles
     private let disks: DiskMonitor
-    private var current: [TopicIDPartition: Task] = [:]
-    private var queues: (small: ArraySlice<Task>, large: ArraySlice<Task>) = ([], [])
+    private var current: [TopicIDPartition: Job] = [:]
+    private var queues: (small: ArraySlice<Job>, large: ArraySlice<Job>) = ([], [])
     private var runningCount: Int = 0
+    private var lastFailure: (key: TopicIDPartition, reason: String)?
     private var failureLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment, roles: ReplicaRoles, disks: DiskMonitor) {
@@ -35,11 +36,12 @@ final class LogDownloader {
     }
 
     var count: Int { current.count }
+    var problem: String? { lastFailure.flatMap { current[$0.key] == nil ? nil : $0.reason } }
 
     func add(_ partition: Partition) {
-        let task = Task(partition: partition, epoch: partition.leaderEpoch)
-        guard !isListed(task), let log = partition.tier.log else { return }
-        current[partition.key] = task
+        let job = Job(partition: partition, epoch: partition.leaderEpoch)
+        guard !isListed(job), let log = partition.tier.log else { return }
+        current[partition.key] = job
         if log.manifest != nil, partition.logEnd > 0 || log.restoredEnd < log.end {
             loop.log(
                 .warning, "An elected replica lacks uploaded records; restoring it from the object store.",
@@ -47,65 +49,66 @@ final class LogDownloader {
                     ("log.end.offset", "\(partition.logEnd)"), ("remote.end.offset", "\(log.end)"),
                 ])
         }
-        enqueue(task)
+        enqueue(job)
     }
 
-    private func isListed(_ task: Task) -> Bool {
-        current[task.partition.key].map { $0.partition === task.partition && $0.epoch == task.epoch } ?? false
+    private func isListed(_ job: Job) -> Bool {
+        current[job.partition.key].map { $0.partition === job.partition && $0.epoch == job.epoch } ?? false
     }
 
-    private func enqueue(_ task: Task) {
+    private func enqueue(_ job: Job) {
         let isLarge =
-            task.partition.tier.log?.manifest.map { $0.isBackup && $0.byteCount > Self.smallBytes } ?? false
-        if isLarge { queues.large.append(task) } else { queues.small.append(task) }
+            job.partition.tier.log?.manifest.map { $0.isBackup && $0.byteCount > Self.smallBytes } ?? false
+        if isLarge { queues.large.append(job) } else { queues.small.append(job) }
         startDownloads()
     }
 
     private func startDownloads() {
         while runningCount < Self.downloadsMax,
-            var task = queues.small.popFirst()
+            var job = queues.small.popFirst()
                 ?? (runningCount < Self.downloadsMax / 2 ? queues.large.popFirst() : nil)
         {
-            let (partition, log) = (task.partition, task.partition.tier.log ?? RemoteLogState())
-            guard partition.tier.isRestoring, partition.leaderEpoch == task.epoch else {
-                if isListed(task) { current[partition.key] = nil }
+            let (partition, log) = (job.partition, job.partition.tier.log ?? RemoteLogState())
+            guard partition.tier.isRestoring, partition.leaderEpoch == job.epoch else {
+                if isListed(job) { current[partition.key] = nil }
                 continue
             }
-            if task.download?.source != log {
-                task.download = (
-                    log, LogDownload(partition, epoch: task.epoch, from: log, now: loop.turn.now.timestamp)
+            if job.download?.source != log {
+                job.download = (
+                    log, LogDownload(partition, epoch: job.epoch, from: log, now: loop.turn.now.timestamp)
                 )
             }
             runningCount += 1
-            loop.remote.run(task.download!.progress.run) { [unowned self, task] result in
+            loop.remote.run(job.download!.progress.run) { [unowned self, job] result in
                 runningCount -= 1
-                if case .failure(let error) = result { retry(task, after: error) } else { finish(task) }
+                if case .failure(let error) = result { retry(job, after: error) } else { finish(job) }
                 startDownloads()
             }
         }
     }
 
-    private func finish(_ task: Task) {
-        guard isListed(task) else { return }
-        current[task.partition.key] = nil
-        task.partition.tier.endRestore(in: task.epoch)
-        if let state = loop.image.partitions[task.partition.key] { roles.assign(state, to: task.partition) }
+    private func finish(_ job: Job) {
+        guard isListed(job) else { return }
+        current[job.partition.key] = nil
+        job.partition.tier.endRestore(in: job.epoch)
+        if let state = loop.image.partitions[job.partition.key] { roles.assign(state, to: job.partition) }
     }
 
     @_optimize(none)
-    private func retry(_ task: Task, after error: RemoteError) {
-        var task = task
-        task.failures += 1
-        if case .local = error { task.download = nil }
-        if case .local(.disk(let cause)) = error { disks.failed(task.partition.disk, cause) }
-        if task.failures > 1, failureLine.occurred(at: loop.now) != nil {
+    private func retry(_ job: Job, after error: RemoteError) {
+        var job = job
+        job.failures += 1
+        if case .local = error { job.download = nil }
+        if case .local(.disk(let cause)) = error { disks.failed(job.partition.disk, cause) }
+        if job.failures > 1 { lastFailure = (job.partition.key, "\(job.partition.id): \(error)") }
+        if job.failures > 1, failureLine.occurred(at: loop.now) != nil {
             loop.log(
                 .error,
-                "Cannot restore a partition from the object store, and it takes no writes until then. To give up its remote data, turn tiering off for the topic.",
-                task.partition.id.logFields + [("reason", "\(error)"), ("partitions", "\(count)")])
+                "Cannot restore a partition from the object store, and it takes no writes until then. To give up its remote data, turn tiering off for the topic, and then on again.",
+                job.partition.id.logFields + [("reason", "\(error)"), ("partitions", "\(count)")])
         }
-        loop.after(ms: min(Self.retryMaxMs, loop.configs.remote.backoffMs(afterFailures: task.failures))) {
-            [unowned self, task] in enqueue(task)
+        loop.after(ms: min(Self.retryMaxMs, loop.configs.remote.backoffMs(afterFailures: job.failures))) {
+            [unowned self, job] in enqueue(job)
         }
     }
 }

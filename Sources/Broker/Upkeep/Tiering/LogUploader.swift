@@ -37,6 +37,7 @@ final class LogUploader {
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let controller: ControllerClient
+    private let store: StoreMonitor
     private let budget: UploadBudget = UploadBudget()
     private var random: SeededGenerator
     private var entries: [TopicIDPartition: Entry] = [:]
@@ -44,7 +45,11 @@ final class LogUploader {
     private var runningCount: Int = 0
     private var failureLine: RepeatedLine = RepeatedLine()
 
-    init(loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, seed: UInt64) {
+    init(
+        loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, store: StoreMonitor,
+        seed: UInt64
+    ) {
+        self.store = store
         (self.loop, self.topics, self.controller, random) = (
             loop, topics, controller, SeededGenerator(seed: seed)
         )
@@ -177,7 +182,7 @@ final class LogUploader {
             let version = (order.reader.cutCount, order.reader.startOffset)
             let source = UploadSource(order)
             Upload(
-                source, loop: loop, budget: budget,
+                source, loop: loop, budget: budget, store: store,
                 isWanted: { [unowned self] in entries[order.partition] === entry && isCurrent(entry) }
             ) { [unowned self] result in
                 switch result {

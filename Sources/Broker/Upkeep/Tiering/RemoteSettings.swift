@@ -2,6 +2,8 @@ import Metadata
 
 /// The broker's properties for tiered storage.
 struct RemoteSettings {
+    /// Also while `metadata.version` is too low.
+    let isConfigured: Bool
     let isEnabled: Bool
     let url: String
     let taskIntervalMs: Int64
@@ -15,6 +17,7 @@ struct RemoteSettings {
         (isEnabled, url) = (
             configs.hasRemoteStorage, ConfigDefinition.trimmed(configs.text(TieringConfig.url) ?? "")
         )
+        isConfigured = configs.isRemoteStorageConfigured
         uploadIntervalMs = duration("remote.storage.upload.interval.ms")
         taskIntervalMs = min(duration("remote.log.manager.task.interval.ms"), uploadIntervalMs)
         leaseMs = duration("remote.storage.restore.lease.ms")

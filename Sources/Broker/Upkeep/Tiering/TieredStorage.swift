@@ -12,6 +12,7 @@ final class TieredStorage {
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let roles: ReplicaRoles
+    private let store: StoreMonitor
     private let uploader: LogUploader
     private let downloader: LogDownloader
     private let cut: RestorePointCut
@@ -28,10 +29,12 @@ final class TieredStorage {
     ) {
         (self.loop, self.topics, self.roles) = (loop, topics, roles)
         retention = RemoteRetention(loop: loop, controller: controller)
-        uploader = LogUploader(loop: loop, topics: topics, controller: controller, seed: seed &+ 1)
+        store = StoreMonitor(loop: loop, controller: controller, seed: seed &+ 3)
+        uploader = LogUploader(
+            loop: loop, topics: topics, controller: controller, store: store, seed: seed &+ 1)
         downloader = LogDownloader(loop: loop, roles: roles, disks: disks)
         cut = RestorePointCut(loop: loop, topics: topics, controller: controller, uploader: uploader)
-        writer = RestorePointWriter(loop: loop, controller: controller, seed: seed &+ 2)
+        writer = RestorePointWriter(loop: loop, controller: controller, store: store, seed: seed &+ 2)
         collector = ObjectCollector(loop: loop, controller: controller)
         leases = LeaseKeeper(loop: loop)
     }
@@ -43,12 +46,15 @@ final class TieredStorage {
     func advance() {
         for partition in roles.takeRestoring() { downloader.add(partition) }
         cut.advance()
-        guard isRunning else { return }
-        if loop.now >= nextCheck { check() }
-        writer.advance()
+        guard loop.configs.remote.isConfigured, loop.phase == .serving else { return }
+        if isRunning {
+            if loop.now >= nextCheck { check() }
+            writer.advance()
+        }
         let now = loop.turn.now.timestamp
         enabledAt = enabledAt ?? now
         loop.broker.remote.count {
+            $0.downloadProblem = downloader.problem
             $0.restorePointAgeMs = max(
                 0,
                 now.milliseconds - (loop.image.remote.schedule.newest?.time ?? enabledAt ?? now).milliseconds)
@@ -77,7 +83,7 @@ final class TieredStorage {
         if loop.image.remote[partition.key]?.start == start, partition.tier.logStart > start {
             loop.log(
                 .warning,
-                "Tiering was turned off, and this replica has no local copy of older records. When it leads, they are deleted everywhere.",
+                "The remote records were given up, and this replica has no local copy of older records. When it leads, they are deleted everywhere.",
                 partition.id.logFields + [
                     ("from.offset", "\(start)"), ("to.offset", "\(partition.tier.logStart)"),
                 ])
@@ -93,6 +99,7 @@ final class TieredStorage {
 
     private func check() {
         nextCheck = loop.now.adding(milliseconds: loop.configs.remote.taskIntervalMs)
+        store.checkIfDue()
         uploader.forgetFormerPartitions()
         var totals: (bytes: Int64, segments: Int64, lag: Int64) = (0, 0, 0)
         for topic in topics.all.values.filter({ $0.config.log.tiering != nil }).sorted(by: { $0.id < $1.id })
@@ -112,6 +119,7 @@ final class TieredStorage {
         loop.broker.remote.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
         guard loop.image.restorePointWriter == loop.nodeID else { return }
         leases.renewIfDue()
+        if store.isVerified { leases.sendHeartbeatIfDue() }
         collector.startIfDue()
     }
 }

@@ -35,6 +35,7 @@ final class Upload {
 
     private unowned let loop: ControlEnvironment
     private unowned let budget: UploadBudget
+    private unowned let store: StoreMonitor
     private let source: UploadSource
     private let isWanted: () -> Bool
     private let completion: (Result<RemoteLogState, RemoteError>) -> Void
@@ -43,9 +44,10 @@ final class Upload {
     private var outcome: Result<RemoteLogState, RemoteError>?
 
     init(
-        _ source: UploadSource, loop: ControlEnvironment, budget: UploadBudget,
+        _ source: UploadSource, loop: ControlEnvironment, budget: UploadBudget, store: StoreMonitor,
         isWanted: @escaping () -> Bool, completion: @escaping (Result<RemoteLogState, RemoteError>) -> Void
     ) {
+        self.store = store
         (self.source, self.loop, self.budget, self.isWanted, self.completion) = (
             source, loop, budget, isWanted, completion
         )
@@ -64,11 +66,18 @@ final class Upload {
             loop.remote.run(source.next) { [self] result in
                 let objects = (try? result.get()) ?? []
                 if case .failure(let error) = result { outcome = .failure(error) }
-                (outcome, isReading, inFlight) = (
-                    outcome ?? source.result.map { .success($0) }, false, inFlight + objects.count
+                (outcome, inFlight) = (
+                    outcome ?? source.result.map { .success($0) }, inFlight + objects.count
                 )
-                for object in objects { put(object) }
+                for object in objects {
+                    store.prepare { [self] error in
+                        if error == nil { return put(object) }
+                        budget.release(object.bytes.count)
+                        finishObject(error)
+                    }
+                }
                 budget.release(reserved - objects.reduce(0) { $0 + $1.bytes.count })
+                isReading = false
                 advance()
             }
         }
@@ -86,15 +95,22 @@ final class Upload {
         loop.remote.send(.put(key, object.bytes)) { [self] result in
             budget.release(count)
             if case .failure(let error) = result { return finishObject(error) }
-            // The store has checked the content. This shows that the object can be read, and ends where it should.
-            loop.remote.send(.get(key, count - tail.count..<count + 1)) { [self] result in
-                switch result {
-                case .failure(let error): finishObject(error)
-                case .success(let found):
-                    finishObject(
-                        found.bytes == tail
-                            ? nil : ObjectError(.corrupt, "\(key) differs from what was uploaded"))
-                }
+            // In this order, so that a mount which returns in between fails the second check.
+            store.verify { [self] in
+                $0 == nil ? readBack(key, byteCount: count, tail: tail) : finishObject($0)
+            }
+        }
+    }
+
+    /// The store has checked the content. This shows that the object can be read, and ends where it should.
+    private func readBack(_ key: String, byteCount: Int, tail: [UInt8]) {
+        loop.remote.send(.get(key, byteCount - tail.count..<byteCount + 1)) { [self] result in
+            switch result {
+            case .failure(let error): finishObject(error)
+            case .success(let found):
+                finishObject(
+                    found.bytes == tail ? nil : ObjectError(.corrupt, "\(key) differs from what was uploaded")
+                )
             }
         }
     }

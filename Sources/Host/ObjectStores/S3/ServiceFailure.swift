@@ -15,8 +15,11 @@ struct ServiceFailure {
     ]
 
     var needsNewCredentials: Bool {
-        ["ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId"]
-            .contains(code)
+        [
+            "ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId",
+            "SignatureDoesNotMatch",
+        ]
+        .contains(code)
     }
 
     /// - Parameter element: the `Error` element, if the body has one.

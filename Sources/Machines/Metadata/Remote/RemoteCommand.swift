@@ -17,10 +17,14 @@ package enum RemoteCommand: Sendable {
     /// Adds records of a restore point of that history. Repeating it does no harm.
     case restore(UUID128, [MetadataRecord], isLast: Bool)
     case ownSources
+    /// A broker has written a marker. The first one counts.
+    case markStore(UInt64)
+    /// Forgets what was uploaded to the store with that marker.
+    case resetStore(UInt64)
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
-            ownSources
+            ownSources, markStore, resetStore
     }
 
     @_optimize(none)
@@ -64,6 +68,12 @@ package enum RemoteCommand: Sendable {
             records.encode(to: &out)
             out.put(isLast)
         case .ownSources: out.put(type: Kind.ownSources)
+        case .markStore(let marker):
+            out.put(type: Kind.markStore)
+            out.put(marker)
+        case .resetStore(let marker):
+            out.put(type: Kind.resetStore)
+            out.put(marker)
         }
     }
 
@@ -91,6 +101,8 @@ package enum RemoteCommand: Sendable {
         case .restore:
             self = try .restore(input.uuid(), [MetadataRecord](from: &input), isLast: input.boolean())
         case .ownSources: self = .ownSources
+        case .markStore: self = .markStore(try input.integer(UInt64.self))
+        case .resetStore: self = .resetStore(try input.integer(UInt64.self))
         }
     }
 }

@@ -28,6 +28,12 @@ struct RemoteController {
                     source.isOwned = true
                     return .remote(.source(source))
                 }
+        case .markStore(let marker): schedule.marker = schedule.marker ?? marker
+        case .resetStore(let marker):
+            guard schedule.marker == marker else { return [] }
+            schedule.fail("the bucket was reset")
+            (schedule.marker, schedule.isCollected) = (nil, true)
+            return [.remote(.schedule(schedule))] + image.remote.recordsForgettingOwnStore
         case .beginPoint(let nonce): begin(&schedule, nonce: nonce, at: now)
         case .completePhase(let id, let phase, let broker, let part):
             guard schedule.attempt?.id == id, schedule.phase == phase, phase != .writing,

@@ -25,6 +25,17 @@ package final class RemoteImage: Equatable, Sendable {
 
     package func source(_ history: UUID128) -> RemoteSource? { sources.first { $0.history == history } }
 
+    package var uploadedPartitions: [TopicIDPartition] {
+        logs.compactMap { $1.manifest == nil ? nil : $0 }.sorted()
+    }
+
+    /// A restored manifest in another store stays.
+    var recordsForgettingOwnStore: [MetadataRecord] {
+        uploadedPartitions.filter { logs[$0]?.manifest.flatMap { source($0.name.history)?.url } == nil }.map {
+            .remote(.log($0, logs[$0]?.withoutManifest))
+        }
+    }
+
     var snapshotRecords: [MetadataRecord] {
         var records: [RemoteRecord] =
             logs.keys.sorted().map { .log($0, logs[$0]) } + sources.map { .source($0) }

@@ -57,6 +57,12 @@ package struct RemoteLogState: Hashable, Sendable {
         return next
     }
 
+    package var withoutManifest: RemoteLogState {
+        var next = RemoteLogState(start: start)
+        next.restoredEnd = restoredEnd
+        return next
+    }
+
     /// The state of the log in a cluster that is restored to the given high watermark.
     package func restored(at cut: Offset) -> RemoteLogState {
         guard let manifest else { return RemoteLogState(start: max(start, cut)) }

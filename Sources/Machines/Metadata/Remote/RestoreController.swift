@@ -76,6 +76,12 @@ extension ClusterImage {
     package func checkRestore(from history: UUID128) throws(MetadataError) {
         if remote.schedule.restoring == history { return }
         try checkNotRestoring()
+        if isRestored(from: history) {
+            throw MetadataError(
+                .policyViolation,
+                "The restore from history \(history) has completed. Another restore needs a new, empty cluster."
+            )
+        }
         if let source = remote.sources.last {
             throw MetadataError(
                 .policyViolation,

@@ -56,6 +56,8 @@ package struct RestoreSchedule: Hashable, Sendable {
     package var deletions: Int64 = 0
     /// The history that `cluster restore` is filling the cluster from.
     package var restoring: UUID128?
+    /// Names an empty object that only the cluster's own store has.
+    package var marker: UInt64?
 
     package init() {}
 
@@ -79,6 +81,7 @@ package struct RestoreSchedule: Hashable, Sendable {
         out.put(isForked)
         out.put(zigzag: deletions)
         out.put(restoring) { $0.put($1) }
+        out.put(marker) { $0.put($1) }
     }
 
     init(from input: inout FieldReader) throws(FieldError) {
@@ -89,6 +92,7 @@ package struct RestoreSchedule: Hashable, Sendable {
         unconfirmed = try input.strings()
         (isForked, deletions) = try (input.boolean(), input.zigzag64())
         restoring = try input.boolean() ? input.uuid() : nil
+        marker = try input.boolean() ? input.integer(UInt64.self) : nil
     }
 }
 

@@ -69,11 +69,7 @@ package enum TieringConfig {
                 "Turning \(enable) off deletes the remote data, including what new replicas have not copied, and needs \(deleteOnDisable)=true. To keep the data and stop uploading, set remote.log.copy.disable=true."
             )
         }
-        return uploaded.map { key in
-            var state = RemoteLogState(start: configs.image.remote[key]?.start ?? 0)
-            state.restoredEnd = configs.image.remote[key]?.restoredEnd ?? 0
-            return .remote(.log(key, state))
-        }
+        return uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }
     }
 
     @_optimize(none)
@@ -98,8 +94,11 @@ package enum TieringConfig {
 }
 
 extension EffectiveConfigs {
-    package var hasRemoteStorage: Bool {
+    package var isRemoteStorageConfigured: Bool {
         isOn(TieringConfig.systemEnable) && text(TieringConfig.url)?.isEmpty == false
-            && image.metadataVersion >= .tieredStorage
+    }
+
+    package var hasRemoteStorage: Bool {
+        isRemoteStorageConfigured && image.metadataVersion >= .tieredStorage
     }
 }

@@ -61,7 +61,7 @@ package final class ConsumeLoop {
 
     private func sayTrouble() {
         let found = Set(driver.machines[0].consumer.troubled(forMs: Self.troubleMs, at: now()))
-        for place in found.subtracting(troubled).sorted() { complain("\(place) has no leader, or its leader does not respond; retrying") }
+        for place in found.subtracting(troubled).sorted() { complain("\(place) has no leader, or its leader cannot read it or does not respond; retrying") }
         troubled = found
     }
 

@@ -28,7 +28,7 @@ struct ClusterCommand: ParsableCommand {
             ClusterStatus.self, ClusterBrokers.self, ClusterQuorum.self, ClusterAddVoter.self,
             ClusterRemoveVoter.self, ClusterTransferLeadership.self, ClusterSnapshot.self,
             ClusterCordon.self, ClusterDrain.self, ClusterRebalance.self, ClusterUnregister.self,
-            ClusterUpgrade.self, ClusterRecover.self, ClusterRestore.self,
+            ClusterUpgrade.self, ClusterRecover.self, ClusterRestore.self, ClusterResetBucket.self,
         ])
 }
 

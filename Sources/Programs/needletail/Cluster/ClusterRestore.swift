@@ -29,7 +29,7 @@ struct ClusterRestore: ParsableCommand {
     @Flag(help: "Show what would return and what would not, and change nothing.") var dryRun: Bool = false
     @Flag(help: "After a restore or a recovery, take over the original's objects. This cannot be undone.")
     var originalIsGone: Bool = false
-    @Flag(help: "With --original-is-gone, continue although the original wrote a later restore point.")
+    @Flag(help: "Restore although objects are missing, or take over although the original may still run.")
     var force: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
 
@@ -44,7 +44,6 @@ struct ClusterRestore: ParsableCommand {
         guard (from == nil) == originalIsGone else {
             throw ValidationError("Give either --from or --original-is-gone.")
         }
-        if force, !originalIsGone { throw ValidationError("--force requires --original-is-gone.") }
         if let history, from == nil || UUID128(history) == nil {
             throw ValidationError("--history takes an id of 22 characters, and requires --from.")
         }

@@ -10,7 +10,7 @@ struct ClusterStatus: ParsableCommand {
         commandName: "status", abstract: "Summarize the cluster and list each problem with its remedy.",
         discussion: """
             Exits with 1 if a broker is fenced or has a disk, network or clock fault, a voter does not \
-            respond, a partition is offline, or the quorum has no leader. With --bootstrap-controller, it checks only the quorum.
+            respond, a partition is offline, tiered storage fails, or the quorum has no leader. With --bootstrap-controller, it checks only the quorum.
 
             Examples:
               needletail cluster status
@@ -72,6 +72,7 @@ struct ClusterStatus: ParsableCommand {
                 print("  remedy    \(note.remedy)")
             }
         }
+        if facts.tieringProblems.values.contains(where: { !$0.isEmpty }) { throw ExitCode.failure }
         if !fenced.isEmpty || !silent.isEmpty || leaderless > 0 || offline > 0 || voters.isEmpty || !diagnosis.faultyNodes.isEmpty { throw ExitCode.failure }
     }
 

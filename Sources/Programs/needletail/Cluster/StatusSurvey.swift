@@ -39,6 +39,7 @@ struct StatusSurvey {
         (facts.running, facts.faults) = (
             Set(health.keys), health.keys.sorted().flatMap { health[$0]!.faults }
         )
+        facts.tieringProblems = health.mapValues(\.tieringProblems)
         facts.unresolvedTails = health.mapValues(\.unresolvedTails)
         if !facts.isQuorumOnly { try readBrokers(versions) }
         facts.quorum = try QuorumView(session, withinMs: Self.quorumMs)?.partition

@@ -16,7 +16,7 @@ struct DeadLetterSetup {
     }
 
     /// Keeps an existing topic if it can take the letters.
-    /// - Parameter source: the queue's topic, whose replication factor the letters get.
+    /// - Parameter source: the queue's topic, whose replication factor and tiering the letters get.
     /// - Returns: the reason why the group cannot use the topic.
     func create(for source: String, _ queues: QueueSession) throws -> String? {
         if let problem = ShareConfig.problem(ofName: topic, prefix: "") { return problem }
@@ -24,9 +24,11 @@ struct DeadLetterSetup {
             .partitions
         let factor = partitions?.map(\.replicas.count).min().map { Int16(clamping: $0) } ?? -1
         // A dead task must stay recoverable, so no retention deletes it.
-        let configs: [(name: String, value: String)] =
+        var configs: [(name: String, value: String)] =
             [(ShareConfig.acceptsDeadLetters, "true"), ("cleanup.policy", "delete")]
             + ["retention.ms", "retention.bytes"].map { ($0, "-1") }
+        let tiering = "remote.storage.enable"
+        if let value = try queues.topicSetting(tiering, of: source) { configs.append((tiering, value)) }
         let request = AdminRequests.createTopics(
             [topic], partitions: 1, replicationFactor: factor, configs: configs, validateOnly: false)
         guard let result = try asking({ try queues.session.call(request) }).topics.first else {

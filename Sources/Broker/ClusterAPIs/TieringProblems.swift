@@ -1,0 +1,46 @@
+import Loops
+import Messages
+import Metadata
+import Partitions
+import Ports
+import Requests
+import Vocabulary
+
+extension [DescribeClusterResponse.TieringProblem] {
+    /// For `cluster status`. All brokers word a problem of the whole cluster alike.
+    @_optimize(none)
+    init(of loop: LoopEnvironment) {
+        self = []
+        func add(_ code: String, _ message: String) {
+            var problem = DescribeClusterResponse.TieringProblem()
+            (problem.code, problem.message) = (code, message)
+            append(problem)
+        }
+        let (image, counters, broker) = (
+            loop.topology.image, loop.broker.remote.counters, "Broker \(loop.nodeID)"
+        )
+        if !loop.configs.hasRemoteStorage,
+            let topic = image.remote.uploadedPartitions.first.flatMap({ image.topic($0.topic) })
+        {
+            add(
+                "no_object_store",
+                "\(broker) has no object store, but topics such as \(topic.name) have remote data.")
+        }
+        if let error = counters.storeError {
+            add(
+                error.reason == .notFound ? "wrong_object_store" : "unavailable_object_store",
+                "\(broker) cannot use its object store: \(error).")
+        }
+        if let problem = counters.downloadProblem {
+            add("stalled_download", "\(broker) cannot restore \(problem).")
+        }
+        let schedule = image.remote.schedule
+        if let history = schedule.restoring {
+            add("unfinished_restore", "The restore from history \(history) is unfinished.")
+        } else if let problem = schedule.problem, let intervalMs = counters.uploadIntervalMs,
+            schedule.isForked || counters.restorePointAgeMs > 2 * intervalMs
+        {
+            add("old_restore_point", "The restore point is overdue: \(problem).")
+        }
+    }
+}

@@ -1,0 +1,84 @@
+import Loops
+package import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// The operator's commands that change which objects the cluster regards as its own.
+package struct BucketOwnership {
+    private unowned let loop: ControlEnvironment
+    private unowned let controller: ControllerClient
+    private let isDryRun: Bool
+    private let completion: (MetadataError?) -> Void
+
+    package init(
+        loop: ControlEnvironment, controller: ControllerClient, isDryRun: Bool,
+        completion: @escaping (MetadataError?) -> Void
+    ) {
+        (self.loop, self.controller, self.isDryRun, self.completion) = (
+            loop, controller, isDryRun, completion
+        )
+    }
+
+    private var steps: BucketSteps {
+        BucketSteps(io: loop.remote) {
+            completion(MetadataError(.kafkaStorageError, "Cannot use the object store: \($0)"))
+        }
+    }
+
+    private func submit(_ command: RemoteCommand) {
+        if isDryRun { return completion(nil) }
+        controller.submit(.remote(command)) { completion($0.error) }
+    }
+
+    /// From now on this cluster deletes the objects of its sources that it does not use.
+    @_optimize(none)
+    package func ownSources(force: Bool) {
+        let remote = loop.image.remote
+        guard !remote.sources.isEmpty, remote.schedule.restoring == nil else {
+            return completion(
+                MetadataError(.invalidRequest, "This cluster has no completed restore or recovery."))
+        }
+        inSequence(remote.sources.filter { !$0.isOwned && !force }[...], requireGone) { submit(.ownSources) }
+    }
+
+    @_optimize(none)
+    private func requireGone(_ source: RemoteSource, then next: @escaping () -> Void) {
+        let layout = BucketLayout(source.history)
+        func refuse(_ reason: String) {
+            completion(
+                MetadataError(
+                    .policyViolation, "The cluster of history \(source.history) may still run: \(reason)"))
+        }
+        steps.list(layout.points, at: source.url) { keys in
+            guard keys.last.map(BucketLayout.fileName) ?? "" <= source.point ?? "" else {
+                return refuse(
+                    "it has a newer restore point than the one restored. To delete its newer data, add --force."
+                )
+            }
+            steps.onDataLoss { _ in next() }.send(.get(layout.heartbeat, nil), at: source.url) {
+                let leftMs = Lease.expiry(in: $0.bytes).milliseconds - loop.turn.now.expiryTime.milliseconds
+                guard leftMs > 0 else { return next() }
+                refuse("its heartbeat expires in \(leftMs / 60_000 + 1) min. Try again then, or add --force.")
+            }
+        }
+    }
+
+    /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
+    @_optimize(none)
+    package func resetStore() {
+        guard loop.configs.remote.isEnabled, let marker = loop.image.remote.schedule.marker,
+            let history = loop.image.history
+        else {
+            return completion(MetadataError(.invalidRequest, "The cluster uses no object store."))
+        }
+        steps.onDataLoss { _ in submit(.resetStore(marker)) }.send(
+            .get(BucketLayout(history.id).marker(marker), nil)
+        ) { _ in
+            completion(
+                MetadataError(
+                    .policyViolation,
+                    "The bucket is not lost: broker \(loop.nodeID) finds the cluster's marker."))
+        }
+    }
+}

@@ -1,0 +1,80 @@
+import Loops
+import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Reads the manifests of a restore point, and checks by listing that their objects exist.
+final class RestorePointAudit {
+    struct Damage {
+        let reason: String
+        /// The partition can only be restored empty. Otherwise just the reads of the missing objects fail.
+        let losesAll: Bool
+    }
+
+    typealias Findings = [TopicIDPartition: Damage]
+
+    private static let concurrency: Int = 32
+
+    private let logs: RemoteImage
+    private let sources: [RemoteSource]
+    private let outer: BucketSteps
+    private var completion: ((Findings) -> Void)?
+    private var remaining: ArraySlice<TopicIDPartition>
+    private var runningCount: Int = 0
+    private var findings: Findings = [:]
+
+    init(
+        of logs: RemoteImage, in sources: [RemoteSource], _ steps: BucketSteps,
+        completion: @escaping (Findings) -> Void
+    ) {
+        (self.logs, self.sources, outer, self.completion) = (logs, sources, steps, completion)
+        remaining = logs.uploadedPartitions[...]
+    }
+
+    private var steps: BucketSteps {
+        BucketSteps(io: outer.io) { [self] in if completion.take() != nil { outer.fail($0) } }
+    }
+
+    @_optimize(none)
+    func advance() {
+        while completion != nil, runningCount < Self.concurrency, let key = remaining.popFirst() {
+            guard let manifest = logs[key]?.manifest else { continue }
+            runningCount += 1
+            check(key, manifest) { [self] in
+                (findings[key], runningCount) = ($0, runningCount - 1)
+                advance()
+            }
+        }
+        if runningCount == 0 { completion.take()?(findings) }
+    }
+
+    @_optimize(none)
+    private func check(
+        _ key: TopicIDPartition, _ manifest: RemoteLogState.Manifest, then next: @escaping (Damage?) -> Void
+    ) {
+        var (walk, unseen, histories) = (ManifestWalk(), Set<String>(), Set<UUID128>())
+        steps.onDataLoss { next(Damage(reason: "\($0)", losesAll: true)) }.run {
+            [sources] objects throws(RemoteError) in
+            objects.sources = sources
+            try walk.run(RemoteIndex(key, manifest, objects)) { name, kind in
+                unseen.insert(BucketLayout.key(name, kind, of: key))
+                histories.insert(name.history)
+            }
+        } then: { [self] in
+            inSequence(sources.filter { histories.contains($0.history) }[...]) { [self] source, proceed in
+                steps.forEachPage(
+                    BucketLayout(source.history).prefix(of: key), after: nil, at: source.url,
+                    { keys, nextPage in
+                        unseen.subtract(keys)
+                        nextPage()
+                    }, then: proceed)
+            } then: {
+                // The manifest may have come from the cache.
+                let losesAll =
+                    manifest.isBackup || unseen.contains(BucketLayout.key(manifest.name, .manifest, of: key))
+                next(unseen.min().map { Damage(reason: "\($0) is missing", losesAll: losesAll) })
+            }
+        }
+    }
+}

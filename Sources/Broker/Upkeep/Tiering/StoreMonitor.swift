@@ -1,0 +1,98 @@
+import Loops
+import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Checks that `remote.storage.url` leads to the store with the cluster's marker. A mistyped URL, a lost mount
+/// or an emptied bucket would accept uploads too, and the local copies would then be deleted.
+final class StoreMonitor {
+    typealias Completion = (ObjectError?) -> Void
+
+    private let loop: ControlEnvironment
+    private let controller: ControllerClient
+    private var random: SeededGenerator
+    /// The marker that this broker writes if the cluster has none.
+    private var proposal: UInt64?
+    private var verifiedMarker: UInt64?
+    private var waiting: [Completion] = []
+    private var lastCheck: (time: Instant, failedRequests: UInt64)?
+    private var isChecking: Bool = false
+    private var errorLine: RepeatedLine = RepeatedLine()
+
+    init(loop: ControlEnvironment, controller: ControllerClient, seed: UInt64) {
+        (self.loop, self.controller, random) = (loop, controller, SeededGenerator(seed: seed))
+    }
+
+    private var marker: UInt64? { loop.image.remote.schedule.marker }
+    private var layout: BucketLayout { BucketLayout(loop.image.history?.id ?? .zero) }
+
+    var isVerified: Bool { marker != nil && verifiedMarker == marker }
+
+    /// At the start, after any request has failed, and rarely otherwise.
+    func checkIfDue() {
+        let failures = loop.broker.remote.counters.failedRequests
+        let isRecent =
+            lastCheck.map {
+                $0.failedRequests == failures
+                    && loop.now.milliseconds(since: $0.time) < loop.configs.remote.leaseMs / 4
+            } ?? false
+        guard !isChecking, !isVerified || !isRecent else { return }
+        (isChecking, lastCheck) = (true, (loop.now, failures))
+        let finish: Completion = { [unowned self] _ in isChecking = false }
+        isVerified ? verify(finish) : prepare(finish)
+    }
+
+    /// Call before a write. Sends no request if the marker was there at the last check.
+    @_optimize(none)
+    func prepare(_ completion: @escaping Completion) {
+        if isVerified { return completion(nil) }
+        waiting.append(completion)
+        guard waiting.count == 1 else { return }
+        let finish: Completion = { [unowned self] error in
+            for waiter in exchange(&waiting, with: []) { waiter(error) }
+        }
+        guard marker == nil, loop.image.history != nil else { return verify(finish) }
+        let id = proposal ?? random.next()
+        proposal = id
+        loop.remote.send(.put(layout.marker(id), [])) { [unowned self] result in
+            if case .failure(let error) = result { return finish(record(error)) }
+            controller.submit(.remote(.markStore(id))) { [unowned self] _ in verify(finish) }
+        }
+    }
+
+    /// Call after a write.
+    @_optimize(none)
+    func verify(_ completion: @escaping Completion) {
+        guard let marker else { return completion(ObjectError(.unavailable, "the store has no marker yet")) }
+        let key = layout.marker(marker)
+        if let unused = proposal.take(), unused != marker {
+            loop.remote.send(.delete([layout.marker(unused)])) { _ in }
+        }
+        loop.remote.send(.get(key, nil)) { [unowned self] result in
+            switch result {
+            case .success:
+                verifiedMarker = marker
+                completion(record(nil))
+            case .failure(let error) where error.reason == .notFound:
+                verifiedMarker = nil
+                completion(
+                    record(
+                        ObjectError(.notFound, "\(loop.configs.remote.url) lacks the cluster's marker \(key)")
+                    ))
+            case .failure(let error): completion(record(error))
+            }
+        }
+    }
+
+    private func record(_ error: ObjectError?) -> ObjectError? {
+        loop.broker.remote.count { $0.storeError = error }
+        if let error, error.reason == .notFound, errorLine.occurred(at: loop.now) != nil {
+            loop.log(
+                .error,
+                "The object store is not this cluster's, or was emptied. Uploads have stopped; run 'needletail cluster status'.",
+                [("reason", "\(error)")])
+        }
+        return error
+    }
+}

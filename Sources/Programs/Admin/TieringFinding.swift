@@ -1,0 +1,30 @@
+import Messages
+
+/// Adds remedies to the problems that brokers report of tiered storage.
+enum TieringFinding {
+    private static let remedies: [String: String] = [
+        "no_object_store":
+            "Set remote.log.storage.system.enable and remote.storage.url, or turn tiering off for those topics.",
+        "wrong_object_store":
+            "Correct remote.storage.url or the mount, or copy the old bucket's objects there. If the bucket is permanently lost, run 'needletail cluster reset-bucket'.",
+        "unavailable_object_store":
+            "Run 'needletail config check FILE --probe-bucket' on its host. Local logs grow meanwhile.",
+        "stalled_download":
+            "The partition takes no writes until the store works and has the object. To give up the topic's remote records, turn its tiering off and then on again.",
+        "unfinished_restore": "If 'needletail cluster restore' was interrupted, run it again.",
+    ]
+
+    static func findings(of problems: [Int32: [DescribeClusterResponse.TieringProblem]]) -> [ClusterDiagnosis
+        .Finding]
+    {
+        var seen: Set<String> = []
+        return problems.sorted { $0.key < $1.key }.flatMap(\.value).filter {
+            seen.insert($0.message).inserted
+        }.map {
+            ClusterDiagnosis.Finding(
+                code: $0.code, message: $0.message,
+                remedy: remedies[$0.code]
+                    ?? "Remove the cause. Until then, a restore loses the newer records.")
+        }
+    }
+}
