@@ -51,7 +51,11 @@ package final class ControlLoop {
         case .segmentUnreadable(let disk, let file): services.scrubber.segmentUnreadable(file, on: disk)
         case .suspected(let partition, let offset): services.scrubber.suspect(partition, from: offset)
         case .retentionPermitted(let partition, let end):
-            if partition.tier.isTiered { services.tiering.retention.trim(partition, to: end) } else { loop.upkeep.permitRetention(in: partition, upTo: end) }
+            if partition.tier.isTiered {
+                services.tiering.retention.trim(partition, to: end)
+            } else {
+                loop.upkeep.permitRetention(in: partition, upTo: end)
+            }
         case .replicaCorrupt(let partition): services.losses.replaceCorruptLeader(partition)
         case .truncationRefused(let partition, let epoch):
             services.losses.truncationRefused(by: partition, epoch: epoch)
@@ -77,14 +81,14 @@ package final class ControlLoop {
         services.mover.advance()
         services.deleter.advance()
         loop.timers.fire(at: now.instant)
-services.tiering.advance()
-services.syncer.advance()
+        services.tiering.advance()
+        services.syncer.advance()
         if services.topics.hasChanges { return now.instant }
         let hasRetries = services.roles.hasRetries || services.provisioner.hasRetries
         return [
             services.controller.nextDeadline, services.mover.resumesAt, services.deleter.nextWake,
             services.losses.nextReport, services.provisioner.nextWake, services.isrMonitor.nextWake,
-loop.timers.nextWake, services.tiering.nextWake,
+            loop.timers.nextWake, services.tiering.nextWake,
             hasRetries ? now.instant.adding(milliseconds: BusyPartitions.retryMs) : services.syncer.retryAt,
         ].reduce(loop.upkeep.nextTick, Instant.earliest)
     }
@@ -153,7 +157,7 @@ loop.timers.nextWake, services.tiering.nextWake,
             services.reconciler.noteDefaultsChanged()
         }
         services.tiering.noteChanges(records)
-services.reconciler.noteChanges(records)
+        services.reconciler.noteChanges(records)
         services.losses.noteChanges(records)
         imageChanged()
         // Last, so that new leaders do not wait for it.
@@ -167,7 +171,7 @@ services.reconciler.noteChanges(records)
         loop.broker.topology.update { $0.image = image }
         reconfigure()
         services.tiering.noteSnapshot()
-services.reconciler.noteSnapshot()
+        services.reconciler.noteSnapshot()
         services.health.checkRoutes()
         services.losses.scanForElections()
         imageChanged()
@@ -219,7 +223,7 @@ extension MetadataRecord {
         switch self {
         case .configSet(let resource, _, _), .configRemoved(let resource, _): resource.kind == .broker
         case .featureSet(let name, _): name == MetadataVersion.feature
-default: false
+        default: false
         }
     }
 }
