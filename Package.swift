@@ -45,7 +45,9 @@ struct Module {
     var packages: [String] = []
     var exclude: [String] = []
 
-    var path: String { modules.count { $0.layer == layer } == 1 ? "Sources/\(name)" : "Sources/\(layer.rawValue)/\(name)" }
+    /// The library's name differs from the program's only in case, which some file systems ignore.
+    var directory: String { name == "Needletail" ? "Library" : name }
+    var path: String { modules.count { $0.layer == layer } == 1 ? "Sources/\(name)" : "Sources/\(layer.rawValue)/\(directory)" }
 }
 
 /// What every module with request handlers uses.
@@ -53,6 +55,9 @@ let handling = ["Vocabulary", "Metadata", "Wire", "Messages", "Partitions", "Loo
 let coordinating = ["Coordinators", "Records", "CommitLog", "Replication", "CoordinatorRuntime"]
 /// These do not depend on each other, so they compile in parallel.
 let apis = ["DataAPIs", "GroupAPIs", "ShareAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs"]
+
+/// What every module with commands uses.
+let commanding = ["Vocabulary", "JSONValues", "Wire", "Messages", "Records", "Metadata", "Client", "TLS", "Server", "Admin", "ClientRuntime"]
 
 let modules: [Module] = [
     Module(layer: .base, name: "Vocabulary"),
@@ -65,6 +70,7 @@ let modules: [Module] = [
     Module(layer: .base, name: "CJansson", kind: .system(pkgConfig: "jansson", apt: "libjansson-dev")),
     Module(layer: .base, name: "CExpat", kind: .system(pkgConfig: "expat", apt: "libexpat1-dev")),
     Module(layer: .base, name: "Ports"),
+    Module(layer: .base, name: "JSONValues", uses: ["Vocabulary", "CJansson"]),
     Module(layer: .base, name: "Cryptography", optimization: .size, uses: ["Vocabulary", "CCrypto"]),
 
     Module(layer: .protocols, name: "CZlib", kind: .system(pkgConfig: "zlib", apt: "zlib1g-dev")),
@@ -85,7 +91,7 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Coordination", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Metadata", optimization: .size, uses: ["Vocabulary"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
-    Module(layer: .machines, name: "Authentication", optimization: .size, uses: ["Vocabulary", "Cryptography", "CJansson", "CRegex"]),
+    Module(layer: .machines, name: "Authentication", optimization: .size, uses: ["Vocabulary", "Cryptography", "JSONValues", "CRegex"]),
     Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "CRegex"], packages: ["HeapModule"]),
     Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Shares", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections", "HeapModule"]),
@@ -112,7 +118,7 @@ let modules: [Module] = [
     Module(layer: .broker, name: "CoordinatorRuntime", optimization: .size, uses: handling + ["Coordinators", "Records", "CommitLog", "Replication"]),
     Module(layer: .broker, name: "DataAPIs", uses: handling + ["RemoteLog", "Coordinators", "Records", "Ports", "CommitLog", "Client", "Replication"],
          packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "GroupAPIs", optimization: .size, uses: handling + coordinating + ["RemoteLog", "Groups", "Shares"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "GroupAPIs", optimization: .size, uses: handling + coordinating + ["RemoteLog", "Groups", "Shares", "Client"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "ShareAPIs", optimization: .size, uses: handling + coordinating + ["RemoteLog", "Ports", "Client", "Shares"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "TransactionAPIs", optimization: .size, uses: handling + coordinating + ["Transactions"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "ClusterAPIs", optimization: .size, uses: handling + ["Ports"], packages: ["HashTreeCollections"]),
@@ -124,11 +130,13 @@ let modules: [Module] = [
     Module(layer: .host, name: "Platform", optimization: .size, uses: ["Vocabulary", "CLinux"], packages: ["Logging"]),
     Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "CCrypto", "CSSL"]),
-    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "CJansson", "Platform", "TLS"]),
+    Module(layer: .host, name: "HTTPClients", optimization: .size, uses: ["Vocabulary", "Platform", "TLS"]),
+    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS", "CLinux"]),
     Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
          packages: ["Logging"]),
+    Module(layer: .host, name: "HTTPServing", uses: ["Vocabulary", "CEvent", "Platform", "TLS", "Host"]),
     Module(layer: .host, name: "Server", optimization: .off,
-         uses: ["ObjectStores", "Vocabulary", "CLinux", "CEvent", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host"],
+         uses: ["ObjectStores", "Vocabulary", "CLinux", "CEvent", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host", "JSONValues", "HTTPClients", "HTTPServing"],
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
@@ -137,17 +145,26 @@ let modules: [Module] = [
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Records", "Client"]),
-    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS"],
+    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "CJansson", "JSONValues"]),
+    Module(layer: .programs, name: "MirrorCopy", uses: ["Vocabulary", "Wire", "Messages", "Records", "Client", "Admin"]),
+    Module(layer: .programs, name: "BenchLoad", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "JSONValues", "ClientRuntime"],
          packages: ["Histogram"]),
+    Module(layer: .programs, name: "Needletail",
+         uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Authentication", "Client", "Platform", "TLS", "Admin", "ClientRuntime"],
+         packages: ["Logging"]),
     Module(layer: .programs, name: "CAssets", kind: .c, exclude: ["console", "report", "openapi.json"]),
     Module(layer: .programs, name: "CSearch", kind: .c),
     Module(layer: .programs, name: "WebConsole", optimization: .size,
-         uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "CAssets", "CSearch", "Cryptography", "Wire", "Messages", "Records", "Coordination", "Metadata",
+         uses: ["Vocabulary", "CLinux", "CVersion", "JSONValues", "HTTPServing", "CAssets", "CSearch", "Cryptography", "Wire", "Messages", "Records", "Coordination", "Metadata",
                 "Client", "Partitions", "Loops", "Platform", "Host", "Server", "Admin", "ClientRuntime"],
          packages: ["HashTreeCollections"]),
+    Module(layer: .programs, name: "CommandSupport", optimization: .off, uses: commanding + ["ZooKeeper", "Authentication", "Cryptography"], packages: ["ArgumentParser"]),
+    Module(layer: .programs, name: "MirrorTool", optimization: .off, uses: commanding + ["CommandSupport", "MirrorCopy", "Coordinators", "HTTPServing", "Host", "Platform"], packages: ["ArgumentParser"]),
+    Module(layer: .programs, name: "BenchTool", optimization: .off, uses: commanding + ["CommandSupport", "BenchLoad", "Authentication", "CAssets", "CJansson", "CLinux", "CVersion", "Cryptography", "Platform", "ZooKeeper"], packages: ["ArgumentParser"]),
+    Module(layer: .programs, name: "QueueTool", optimization: .size, uses: commanding + ["CommandSupport", "CLinux"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "CAssets", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication"],
+                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication", "JSONValues", "HTTPClients", "HTTPServing", "CommandSupport", "MirrorTool", "BenchTool", "QueueTool"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
     Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
@@ -168,7 +185,7 @@ let tests: [(name: String, uses: [String])] = [
     ("ConsensusTests", ["Consensus", "Vocabulary"]),
     ("CoordinationTests", ["Coordination", "Vocabulary"]),
     ("ZooKeeperTests", ["ZooKeeper", "Wire", "Vocabulary"]),
-    ("AuthenticationTests", ["Authentication", "Cryptography", "Vocabulary"]),
+    ("AuthenticationTests", ["Authentication", "Cryptography", "Vocabulary", "JSONValues"]),
     ("MetadataTests", ["Metadata", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
@@ -179,13 +196,13 @@ let tests: [(name: String, uses: [String])] = [
     ("RecordsTests", ["Records", "Wire", "CChecksums", "Vocabulary"]),
     ("JournalTests", ["Journal", "SimulatedDisk", "Ports", "Vocabulary"]),
     ("CommitLogTests", ["CommitLog", "Journal", "SimulatedDisk", "Ports", "Records", "Wire", "Vocabulary"]),
-    ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary"]),
+    ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary", "MirrorCopy", "BenchLoad"]),
     ("BrokerTests", apis + ["RemoteLog", "UnusedMessages", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Shares", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
     ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
     ("TLSTests", ["TLS", "Vocabulary"]),
-    ("ObjectStoresTests", ["ObjectStores", "Ports", "Cryptography", "Platform", "TLS", "Vocabulary"]),
-    ("HostTests", ["Platform", "TLS", "Cryptography", "Authentication", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary"]),
+    ("ObjectStoresTests", ["ObjectStores", "Ports", "Cryptography", "Platform", "TLS", "Vocabulary", "HTTPClients"]),
+    ("HostTests", ["Platform", "TLS", "Cryptography", "Authentication", "Host", "Server", "SimulatedDisk", "Partitions", "Loops", "Quorum", "Requests", "Broker", "Ports", "CommitLog", "CLinux", "Metadata", "Messages", "Records", "Wire", "Vocabulary", "HTTPServing"]),
 ]
 
 /// Directories of data that tests read in place.
@@ -285,12 +302,16 @@ let built = modules.filter { wanted.contains($0.name) }
 let package = Package(
     name: "needletail",
     products: built.compactMap { module in
-        if case .program = module.kind { .executable(name: module.name, targets: [module.name]) } else { nil }
+        if case .program = module.kind { return .executable(name: module.name, targets: [module.name]) }
+        return module.name == "Needletail" ? .library(name: module.name, targets: [module.name]) : nil
     },
     dependencies: Set(built.flatMap(\.packages).map { products[$0]!.package }).sorted().map { name in
         products.values.first { $0.package == name }!.dependency
     },
     targets: built.map(target)
+        // The manual's examples, and the library's side of Tests/Interop/test_library*.py. It sees only the public API.
+        + (wanted.contains("Needletail")
+            ? [.executableTarget(name: "library-check", dependencies: ["Needletail"], path: "Tests/LibraryCheck", packageAccess: false)] : [])
         + tests.filter { $0.uses.allSatisfy(wanted.contains) }.map { test in
             .testTarget(
                 name: test.name,

@@ -3,7 +3,7 @@
 
     .venv/bin/python bench/tiered_storage.py NEEDLETAIL [--only read produce move segments]
 
-Run it on an idle machine. The bucket is in /dev/shm, because a real store does not share the brokers' disk.
+Run it on an idle machine. The store runs at low priority on /dev/shm, because a real one has its own CPUs and disks.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Interop"))
 from broker import binary, eventually
-from cluster import Cluster, metric
+from cluster import Cluster, metric, write_snapshot
 from object_store import Bucket, fault_proxy, s3_server
 from share_workers import now_ms
 from tiering import EARLIEST_LOCAL, fetch, offset, wait_evicted
@@ -48,7 +48,7 @@ def properties(url: str) -> dict[str, Any]:
 def on_s3(brokers: int, delay_ms: float) -> Iterator[tuple[Cluster, Bucket]]:
     """The bucket's requests are delayed too."""
     with (
-        s3_server(MEMORY) as bucket,
+        s3_server(MEMORY, niceness=19) as bucket,
         fault_proxy(bucket, delay_ms / 1000) as proxy,
         tempfile.TemporaryDirectory() as directory,
     ):
@@ -179,6 +179,9 @@ def measure_segments(options: argparse.Namespace) -> None:
                     while number % step == 0 and offset(cluster, "t", EARLIEST_LOCAL) < number - 3 * step:
                         time.sleep(0.05)
             wait_evicted(cluster, "t")
+            replaying = restart(cluster)
+            print(f"Replaying the metadata log: {replaying * 1000:.0f} ms, {server.resident_bytes() / 1e6:.0f} MB.")
+            write_snapshot(server)
             full = statistics.median(restart(cluster) for _ in range(9))
             started = server.resident_bytes()
             for _ in range(10_000):

@@ -16,6 +16,11 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The broker said no.
     case broker(ErrorCode, String?)
 
+    /// - Throws: unless the code is 0.
+    package static func check(_ code: Int16, _ message: String? = nil) throws(ClientError) {
+        if code != 0 { throw .broker(.of(code), message) }
+    }
+
     /// Whether the same request may succeed when sent again, perhaps elsewhere.
     package var isRetriable: Bool {
         switch self {

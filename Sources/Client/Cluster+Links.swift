@@ -72,6 +72,7 @@ extension Cluster {
         peer.failures += 1
         let backoff = backoffMs(failures: peer.failures)
         peer.retryAt = now.adding(milliseconds: backoff)
+        lostRequestCount += link.waitingTokens.count { $0 >= 0 }
         let tokens = link.waitingTokens + peer.queue.map(\.token)
         peer.queue = []
         peers[owner] = peer
@@ -88,7 +89,7 @@ extension Cluster {
         if link.state == .ready, !view.brokers.isEmpty, !view.brokers.values.contains(link.endpoint) { wasRedirected = true }
         // Where there are several, none was waited for long: it may be slow.
         if settings.bootstrap.count > 1, case .timedOut = error { return }
-        if link.state != .ready, bootstrapFailures >= settings.bootstrap.count {
+        if link.state != .ready, bootstrapFailures >= bootstrapCandidates.count {
             let remedy =
                 switch (link.state, error) {
                 case (.connecting, _): "; is the broker running?"

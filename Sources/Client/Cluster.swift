@@ -66,6 +66,9 @@ package struct Cluster: Sendable {
     /// Set when SASL fails on any link, until it succeeds on one.
     package internal(set) var authenticationFailure: String?
 
+    /// Counts the requests that were sent, and whose connection ended before their response.
+    package internal(set) var lostRequestCount: Int = 0
+
     var effects: [LinkEffect] = []
     var failures: [Failure] = []
     var links: [LinkID: Link] = [:]
@@ -100,6 +103,15 @@ package struct Cluster: Sendable {
     /// Topics whose leaders must be known.
     package mutating func follow(_ names: some Sequence<String>) {
         for name in names where topics.insert(name.exact).inserted { metadata.isWanted = true }
+    }
+
+    package var isFetchingMetadata: Bool { metadata.isAsking }
+
+    /// Replaces the followed topics, and forgets the others.
+    /// - Parameter names: nil for all.
+    package mutating func followOnly(_ names: [String]?) {
+        (topics, allTopics, metadata.isWanted) = (Set((names ?? []).map(\.exact)), names == nil, true)
+        view.forgetTopics(except: topics)
     }
 
     package mutating func followAllTopics() {

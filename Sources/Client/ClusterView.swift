@@ -28,6 +28,10 @@ package struct ClusterView: Sendable {
 
     package var sortedTopics: [(name: String, topic: Topic)] { topics.sorted { $0.key < $1.key }.map { ($0.key.text, $0.value) } }
 
+    package func partitions(of topic: String) -> [TopicPartition] {
+        (topics[topic]?.partitions ?? []).indices.map { TopicPartition(topic: topic, partition: Int32($0)) }
+    }
+
     package func name(of id: TopicID) -> String? { names[id] }
 
     package subscript(place: TopicPartition) -> Partition? {
@@ -35,6 +39,11 @@ package struct ClusterView: Sendable {
             return nil
         }
         return topic.partitions[Int(place.partition)]
+    }
+
+    mutating func forgetTopics(except kept: Set<ExactText>) {
+        topics = topics.filter { kept.contains($0.key) }
+        names = names.filter { kept.contains($0.value.exact) }
     }
 
     /// Takes over an answer. Topics that it does not speak of stay as they were.

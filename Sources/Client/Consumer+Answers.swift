@@ -48,7 +48,14 @@ extension Consumer {
             return
         }
         for part in parts where lanes[part.place] != nil && !request.dropped.contains(part.place) {
-            if part.error == .none {
+            if let lane = lanes[part.place], lane.epochToValidate >= 0, part.divergingOffset ?? -1 >= 0 || part.error == .offsetOutOfRange {
+                // The leader may also have forgotten an old epoch. The session holds it, and is opened again.
+                lanes[part.place]!.lastRead = nil
+                sessions[request.broker]?.reopen()
+                guard let offset = part.divergingOffset, offset >= 0, offset < lane.position else { continue }
+                lanes[part.place]!.position = offset
+                truncations.append((part.place, offset))
+            } else if part.error == .none {
                 take(part, &effects)
             } else {
                 refused(part.place, part.error, &effects, at: now)
@@ -62,9 +69,10 @@ extension Consumer {
         lane.highWatermark = part.highWatermark
         lane.troubledSince = nil
         let from = lane.position
-        let (end, next) = wholeBatches(part.records, from: from)
+        let (end, next, epoch) = wholeBatches(part.records, from: from)
         if end > 0 {
             lane.position = next
+            if settings.detectsTruncation { lane.lastRead = (epoch, lane.fetchEpoch) }
             let bytes = end == part.records.count ? part.records : Array(part.records[..<end])
             chunks.append(
                 FetchedChunk(
@@ -80,15 +88,17 @@ extension Consumer {
     }
 
     /// How many bytes are whole batches, and the offset after the last of them.
-    private func wholeBatches(_ records: [UInt8], from: Offset) -> (end: Int, next: Offset) {
+    private func wholeBatches(_ records: [UInt8], from: Offset) -> (end: Int, next: Offset, epoch: Int32) {
         let span = records.span.bytes
         var end = 0
         var next = from
+        var epoch: Int32 = -1
         while let header = try? BatchHeader(span, at: end), end + header.sizeInBytes <= span.byteCount {
             end += header.sizeInBytes
+            epoch = header.partitionLeaderEpoch
             next = max(next, Offset(header.nextOffset))
         }
-        return (end, next)
+        return (end, next, epoch)
     }
 
     mutating func failed(_ token: Int, _ error: ClientError, _ effects: inout [Effect], at now: Instant) {

@@ -59,24 +59,13 @@ extension Consumer {
     private mutating func listOffsets(_ places: [TopicPartition], _ broker: BrokerID, _ view: ClusterView)
         -> Effect
     {
-        var request = ListOffsetsRequest()
-        request.replicaId = -1
-        request.isolationLevel = isolationLevel
-        for place in places {
-            var partition = ListOffsetsRequest.ListOffsetsPartition()
-            partition.partitionIndex = place.partition
+        let request = ListOffsetsRequest(places, at: ConsumerLane.latest, readsCommitted: settings.readsCommitted) { place, partition in
             partition.currentLeaderEpoch = view[place]?.leaderEpoch.value ?? -1
             switch lanes[place]!.lookups[0] {
             case .stop, .end: partition.timestamp = ConsumerLane.latest
             case .floor: partition.timestamp = ConsumerLane.earliest
             case .start(let timestamp): partition.timestamp = timestamp
             }
-            if request.topics.last?.name != place.topic {
-                var topic = ListOffsetsRequest.ListOffsetsTopic()
-                topic.name = place.topic
-                request.topics.append(topic)
-            }
-            request.topics[request.topics.count - 1].partitions.append(partition)
         }
         return .listOffsets(request, to: broker, token: begin(places, broker, isFetch: false))
     }
@@ -86,6 +75,7 @@ extension Consumer {
         let byName = places.contains { (view.topics[$0.topic]?.id ?? .zero) == .zero }
         var wanted: [TopicPartition: FetchSession.Wish] = [:]
         for place in places {
+            lanes[place]!.fetchEpoch = view[place]?.leaderEpoch ?? .unknown
             wanted[place] = FetchSession.Wish(
                 offset: lanes[place]!.position, leaderEpoch: view[place]?.leaderEpoch ?? .unknown,
                 topicID: byName ? .zero : view.topics[place.topic]!.id, maxBytes: settings.partitionBytesMax)
@@ -121,6 +111,7 @@ extension Consumer {
             var partition = FetchRequest.FetchPartition()
             partition.partition = place.partition
             partition.currentLeaderEpoch = wish.leaderEpoch.value
+            partition.lastFetchedEpoch = lanes[place]!.epochToValidate
             partition.fetchOffset = wish.offset.value
             partition.partitionMaxBytes = wish.maxBytes
             if topics.last?.topic != place.topic {

@@ -19,6 +19,8 @@ package struct Consumer: Sendable {
         /// How long a partition may have nothing but passing errors, or no leader, before they are its failure; nil is for ever.
         package var patienceMs: Int64?
         package var usesSessions = true
+        /// Reports in `truncations` where an unclean leader lacks records that were read, and continues there.
+        package var detectsTruncation: Bool = false
         /// Nothing of transactions that are open or were aborted: `read_committed`.
         package var readsCommitted = false
         /// Where to go on when the offset wanted is not there; nil makes it a failure.
@@ -47,6 +49,7 @@ package struct Consumer: Sendable {
         package let highWatermark: Offset
         package let aborted: [FetchedPartition.Aborted]
         package let records: [UInt8]
+        var divergingOffset: Offset?
 
         package init(place: TopicPartition, error: ErrorCode, highWatermark: Offset, aborted: [FetchedPartition.Aborted] = [], records: [UInt8]) {
             self.place = place
@@ -68,6 +71,7 @@ package struct Consumer: Sendable {
     package internal(set) var chunks: [FetchedChunk] = []
     package internal(set) var bufferedBytes = 0
     var lanes: [TopicPartition: ConsumerLane] = [:]
+    var truncations: [(place: TopicPartition, offset: Offset)] = []
     var sessions: [BrokerID: FetchSession] = [:]
     var requests: [Int: Request] = [:]
     var lastToken = 0

@@ -27,6 +27,8 @@ package struct ConsumerClient: ClientMachine, Sendable {
     /// What was read, oldest first. A `woke` event should follow, so that reading goes on.
     package mutating func takeChunks() -> [FetchedChunk] { consumer.takeChunks() }
 
+    package mutating func takeTruncations() -> [(place: TopicPartition, offset: Offset)] { exchange(&consumer.truncations, with: []) }
+
     /// Partitions that cannot be read any further.
     package mutating func takeFailures() -> [(place: TopicPartition, error: ClientError)] {
         defer { failures = [] }
@@ -63,6 +65,7 @@ package struct ConsumerClient: ClientMachine, Sendable {
                     Consumer.Part(
                         place: TopicPartition(topic: name, partition: part.index), error: part.error,
                         highWatermark: part.highWatermark, aborted: part.aborted, records: copy(frame, part.records)))
+                parts[parts.count - 1].divergingOffset = part.diverging?.endOffset
             }
             return .fetched(token: reply.token, head, parts)
         } catch {
@@ -86,9 +89,12 @@ package struct ConsumerClient: ClientMachine, Sendable {
             case .listOffsets(let request, let broker, let token):
                 cluster.send(MessageCall(request, versionMax: 7), to: .broker(broker), token: token, at: now)
             case .fetch(let request, let byName, let broker, let token):
-                cluster.send(
-                    MessageCall(request, versionMax: byName ? 12 : 17), to: .broker(broker), token: token,
-                    at: now)
+                let call = MessageCall(request, versionMax: byName ? 12 : 17) { request, version in
+                    for topic in request.topics.indices where version < 12 {
+                        for index in request.topics[topic].partitions.indices { request.topics[topic].partitions[index].lastFetchedEpoch = -1 }
+                    }
+                }
+                cluster.send(call, to: .broker(broker), token: token, at: now)
             case .refreshMetadata: cluster.refresh()
             case .failed(let place, let error): failures.append((place, error))
             case .wake(let at): wakes.append(.wake(at: at))

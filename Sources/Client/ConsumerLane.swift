@@ -16,6 +16,8 @@ package enum ReadStop: Equatable, Sendable {
     /// The end as it is when reading begins.
     case atEnd
     case before(Offset)
+    /// Whichever comes first.
+    case atEndOr(before: Offset)
 }
 
 /// How far one partition has been read.
@@ -34,6 +36,13 @@ struct ConsumerLane: Sendable {
     var position: Offset = -1
     var stopBefore: Offset?
     var highWatermark: Offset = -1
+    /// The leader epoch of the last batch, and that of the leader which returned it.
+    var lastRead: (batch: Int32, leader: LeaderEpoch)?
+    var fetchEpoch: LeaderEpoch = .unknown
+
+    /// A new leader must confirm that it has the last batch (KIP-320). -1 otherwise.
+    var epochToValidate: Int32 { lastRead.flatMap { $0.leader == fetchEpoch ? nil : $0.batch } ?? -1 }
+
     var isBusy = false
     var isFinished = false
     var notBefore: Instant?
@@ -49,6 +58,7 @@ struct ConsumerLane: Sendable {
         case .never: break
         case .atEnd: lookups.append(.stop)
         case .before(let offset): stopBefore = offset
+        case .atEndOr(let offset): (lookups, stopBefore) = ([.stop], offset)
         }
         lookUp(start)
     }
@@ -67,7 +77,7 @@ struct ConsumerLane: Sendable {
     mutating func found(_ offset: Offset) {
         switch lookups.removeFirst() {
         case .stop:
-            stopBefore = offset
+            stopBefore = min(stopBefore ?? offset, offset)
             // Nothing is there to be read, but whoever named that offset is to hear that there is no such.
             if position > offset { return }
         case .start(let timestamp):

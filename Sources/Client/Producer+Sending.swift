@@ -67,7 +67,10 @@ extension Producer {
             requests[lastToken] = Request(broker: broker, batches: batches)
             inFlightOf[broker, default: 0] += 1
         }
-        let call = ProduceCall(acks: settings.acks, timeoutMs: Int32(clamping: min(Int64(settings.requestTimeoutMs), settings.deliveryTimeoutMs)), topics: topics)
+        // From version 12 on, the leader would add the partition to the transaction itself (KIP-890).
+        let call = ProduceCall(
+            acks: settings.acks, timeoutMs: Int32(clamping: min(Int64(settings.requestTimeoutMs), settings.deliveryTimeoutMs)), topics: topics,
+            versionMax: settings.transaction == nil ? 13 : 11, transactionalID: settings.transaction?.id)
         return .produce(call, to: broker, token: lastToken)
     }
 

@@ -25,6 +25,8 @@ package struct Producer {
         package var bufferBytesMax = 32 << 20
         package var requestBytesMax = 1 << 20
         package var seed: UInt64 = 1
+        /// The owner adds the `activePartitions` to the transaction before each step, and replaces a producer that has failed.
+        package var transaction: (id: String, producerID: Int64, epoch: Int16)?
 
         package init() {}
     }
@@ -101,6 +103,7 @@ package struct Producer {
     package init(_ settings: Settings) {
         invariant(settings.acks != 0 || !settings.isIdempotent, "idempotence needs acks=all")
         self.settings = settings
+        if let (_, id, epoch) = settings.transaction { identity = .given(id: id, epoch: epoch) }
         partitioner = Partitioner(seed: settings.seed, switchBytes: settings.batchBytes)
     }
 
@@ -109,6 +112,8 @@ package struct Producer {
 
     /// The cost of a step grows with it.
     package var activePartitionCount: Int { activeLanes.count }
+
+    package var activePartitions: [TopicPartition] { activeLanes.map { lanes[$0].place } }
 
     /// Takes a record in; `id` comes back in the report.
     package mutating func append(
@@ -126,11 +131,17 @@ package struct Producer {
         if let size = lanes[index].open?.builder.sizeInBytes, size + bytes > settings.batchBytes {
             seal(index)
         }
-        let settings = settings
-        bufferedBytes += lanes[index].append(
-            record, id: id, make: { BatchBuilder(codec: settings.codec, level: settings.level) }, at: now)
+        let lane = lanes[index]
+        let added = lane.append(record, id: id, make: { makeBuilder(capacity: lane.lastBatchBytes + 1024) }, at: now)
+        bufferedBytes += added
         if lanes[index].open!.builder.sizeInBytes >= settings.batchBytes { seal(index) }
         return .accepted
+    }
+
+    private func makeBuilder(capacity: Int) -> BatchBuilder {
+        var builder = BatchBuilder(codec: settings.codec, level: settings.level, capacity: min(capacity, settings.batchBytes))
+        builder.isTransactional = settings.transaction != nil
+        return builder
     }
 
     private mutating func lane(of place: TopicPartition) -> Int {

@@ -13,6 +13,7 @@ extension ProducerLane.Batch {
         var builders = [BatchBuilder](repeating: BatchBuilder(codec: codec, level: level), count: 2)
         do throws(RecordError) {
             let header = try BatchHeader(bytes.span.bytes, at: 0)
+            for half in builders.indices { builders[half].isTransactional = header.isTransactional }
             if sequence >= 0 {
                 for half in builders.indices {
                     builders[half].producerID = header.producerID

@@ -26,6 +26,8 @@ package struct ProducerClient: ClientMachine {
         return admission
     }
 
+    package mutating func refreshMetadata() { cluster.refresh() }
+
     /// From now on nothing lingers, until all is sent.
     package mutating func flush(at now: Instant) -> [LinkEffect] {
         advance(.flushed, at: now)
@@ -102,6 +104,8 @@ package struct ProducerClient: ClientMachine {
     private mutating func run(_ effects: [Producer.Effect], at now: Instant) {
         for effect in effects {
             switch effect {
+            case .initProducerID where producer.settings.transaction != nil:
+                advance(.producerIDRefused(.broker(.invalidProducerEpoch, "the transaction has failed or timed out, or the producer was fenced")), at: now)
             case .initProducerID:
                 var request = InitProducerIdRequest()
                 request.transactionalId = nil

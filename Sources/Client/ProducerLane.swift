@@ -39,6 +39,7 @@ final class ProducerLane {
     var notBefore: Instant?
     /// The size of the smallest batch of several records that the broker rejected as too large.
     var rejectedBytes = Int.max
+    private(set) var lastBatchBytes: Int = 0
     private var nextSerial = 0
 
     init(place: TopicPartition) { self.place = place }
@@ -60,6 +61,7 @@ final class ProducerLane {
 
     func seal() {
         guard var closing = open.take() else { return }
+        lastBatchBytes = closing.builder.sizeInBytes
         sealed.append(
             Batch(
                 serial: nextSerial, bytes: closing.builder.finish(baseOffset: 0), ids: closing.ids,

@@ -1,5 +1,6 @@
 import Cryptography
 import Testing
+import Vocabulary
 
 struct CryptographyTests {
     @Test(arguments: [

@@ -1,5 +1,6 @@
 import Authentication
 import Cryptography
+import JSONValues
 import Testing
 import Vocabulary
 
@@ -123,10 +124,10 @@ struct FuzzTests {
 
     @Test func `JSON that parses can be written and read back`() {
         let values = mutations(of: #"{"a":[1,-2.5e3,true,null],"b":{"c":"\u00e9\n"}}"#).compactMap {
-            JSONValue(parsing: $0)
+            JSON(parsing: $0)
         }
         #expect(!values.isEmpty)
-        #expect(values.allSatisfy { JSONValue(parsing: bytes($0.text)) == $0 })
+        #expect(values.allSatisfy { JSON(parsing: bytes($0.description)) == $0 })
     }
 
     @Test func `a damaged key set has at most its original keys`() {

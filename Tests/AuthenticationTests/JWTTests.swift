@@ -1,7 +1,9 @@
 import Authentication
 import Cryptography
+import JSONValues
 import Synchronization
 import Testing
+import Vocabulary
 
 struct JWTTests {
     static let nowMs: Int64 = 1_200_000
@@ -156,9 +158,9 @@ struct JWTTests {
     }
 
     @Test func `deeply nested JSON is refused`() {
-        #expect(JSONValue(parsing: bytes(String(repeating: "[", count: 100_000))) == nil)
+        #expect(JSON(parsing: bytes(String(repeating: "[", count: 100_000))) == nil)
         #expect(
-            JSONValue(parsing: bytes(String(repeating: "[", count: 99) + String(repeating: "]", count: 99)))
+            JSON(parsing: bytes(String(repeating: "[", count: 99) + String(repeating: "]", count: 99)))
                 == nil)
     }
 }

@@ -1,6 +1,7 @@
 import Authentication
 import Cryptography
 import Testing
+import Vocabulary
 
 /// The messages are those of RFC 7677, section 3.
 struct ScramTests {

@@ -1,4 +1,5 @@
 import Admin
+@testable import BenchLoad
 import Testing
 
 struct BenchScenarioTests {

@@ -1,6 +1,7 @@
 import Admin
 import Client
 import Messages
+@testable import MirrorCopy
 import Records
 import Testing
 import Vocabulary

@@ -1,4 +1,5 @@
 import Glibc
+import HTTPServing
 import Host
 import Logging
 import Server

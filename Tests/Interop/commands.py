@@ -40,7 +40,7 @@ class Follower:
     """A running `consume --follow`."""
 
     def __init__(self, process: subprocess.Popen[bytes], out: Path, err: Path) -> None:
-        self._process, self._out, self._err = process, out, err
+        self.process, self._out, self._err = process, out, err
 
     @property
     def lines(self) -> list[str]:
@@ -54,20 +54,20 @@ class Follower:
         """Until each text is a line of the output, or part of a warning."""
 
         def has_all() -> bool:
-            assert self._process.poll() is None, self.errors
+            assert self.process.poll() is None, self.errors
             return all(text in self.lines or (" " in text and text in self.errors) for text in texts)
 
         eventually(has_all, 60, what=f"{texts} in {self._out}")
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        self._process.send_signal(signal.SIGSTOP)
+        self.process.send_signal(signal.SIGSTOP)
         yield
-        self._process.send_signal(signal.SIGCONT)
+        self.process.send_signal(signal.SIGCONT)
 
     def interrupt(self) -> int:
-        self._process.send_signal(signal.SIGINT)
-        return self._process.wait(60)
+        self.process.send_signal(signal.SIGINT)
+        return self.process.wait(60)
 
 
 class Commands:

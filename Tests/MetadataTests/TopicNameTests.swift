@@ -1,5 +1,6 @@
 import Metadata
 import Testing
+import Vocabulary
 
 struct TopicNameTests {
     @Test(arguments: ["a", "A-9", "a.b", "a_b", "...", String(repeating: "x", count: 249)])

@@ -1,10 +1,12 @@
 import Cryptography
 import Foundation
+import HTTPClients
 import Platform
 import Ports
 import Testing
 
 @testable import ObjectStores
+import Vocabulary
 
 private let environment: [String: String] = ProcessInfo.processInfo.environment
 /// Set by Tests/Interop/object_store.py.

@@ -1,4 +1,5 @@
 import Foundation
+import HTTPClients
 import Platform
 import Ports
 import TLS

@@ -67,56 +67,15 @@ package struct UUID128: Hashable, Comparable, Sendable, CustomStringConvertible 
 
     /// - Returns: nil unless `text` is 22 characters of url-safe base64 (padding is let pass).
     package init?(_ text: String) {
-        var high: UInt64 = 0
-        var low: UInt64 = 0
-        var digits = 0
-        for character in text.utf8 where character != UInt8(ascii: "=") {
-            guard let digit = Self.digit(of: character), digits < 22 else { return nil }
-            // The last digit carries two bits; its other four must be zero.
-            let bits: UInt64 = digits == 21 ? 2 : 6
-            let value = digits == 21 ? digit >> 4 : digit
-            high = high << bits | low >> (64 - bits)
-            low = low << bits | value
-            digits += 1
-        }
-        guard digits == 22 else { return nil }
-        self.init(high: high, low: low)
+        // Two more digits complete the last byte. Like Kafka, this ignores the unused bits.
+        let digits = text.utf8.filter { $0 != UInt8(ascii: "=") }.map { $0 == UInt8(ascii: "+") ? UInt8(ascii: "-") : $0 == UInt8(ascii: "/") ? UInt8(ascii: "_") : $0 }
+        guard digits.count == 22, let bytes = Base64.decode(String(decoding: digits, as: UTF8.self) + "AA", alphabet: .url) else { return nil }
+        self.init(high: bytes[0..<8].reduce(0) { $0 << 8 | UInt64($1) }, low: bytes[8..<16].reduce(0) { $0 << 8 | UInt64($1) })
     }
 
-    package var description: String {
-        var text = ""
-        text.reserveCapacity(22)
-        for index in 0..<22 {
-            let shift = 122 - 6 * index
-            let digit: UInt64
-            if shift >= 64 {
-                digit = high >> UInt64(shift - 64) & 63
-            } else if shift > 58 {
-                digit = (high << UInt64(64 - shift) | low >> UInt64(shift)) & 63
-            } else if shift >= 0 {
-                digit = low >> UInt64(shift) & 63
-            } else {
-                digit = low << UInt64(-shift) & 63
-            }
-            text.unicodeScalars.append(Unicode.Scalar(Self.alphabet[Int(digit)]))
-        }
-        return text
-    }
+    package var description: String { Base64.encode(withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { Array($0) }, alphabet: .url) }
 
     package static func < (a: UUID128, b: UUID128) -> Bool { a.high == b.high ? a.low < b.low : a.high < b.high }
-
-    private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".utf8)
-
-    private static func digit(of character: UInt8) -> UInt64? {
-        switch character {
-        case UInt8(ascii: "A")...UInt8(ascii: "Z"): UInt64(character - UInt8(ascii: "A"))
-        case UInt8(ascii: "a")...UInt8(ascii: "z"): UInt64(character - UInt8(ascii: "a")) + 26
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt64(character - UInt8(ascii: "0")) + 52
-        case UInt8(ascii: "-"), UInt8(ascii: "+"): 62
-        case UInt8(ascii: "_"), UInt8(ascii: "/"): 63
-        default: nil
-        }
-    }
 }
 
 /// A topic's id (KIP-516).

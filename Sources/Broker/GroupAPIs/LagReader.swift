@@ -1,3 +1,4 @@
+import Client
 import CommitLog
 import HashTreeCollections
 import Loops
@@ -108,18 +109,8 @@ final class LagReader {
         _ timestamp: Int64, of partitions: [TopicPartition], at leader: BrokerID,
         completion: @escaping ([TopicPartition: Offset]) -> Void
     ) {
-        var request = ListOffsetsRequest()
-        request.replicaId = -1
-        for id in partitions {
-            if request.topics.last?.name != id.topic {
-                request.topics.append(ListOffsetsRequest.ListOffsetsTopic())
-                request.topics[request.topics.count - 1].name = id.topic
-            }
-            var wanted = ListOffsetsRequest.ListOffsetsPartition()
-            (wanted.partitionIndex, wanted.timestamp) = (id.partition, timestamp)
-            request.topics[request.topics.count - 1].partitions.append(wanted)
-        }
-        peers.call(request, versionMax: 7, to: leader, for: .groupLag) { response in
+        peers.call(ListOffsetsRequest(partitions, at: timestamp), versionMax: 7, to: leader, for: .groupLag) {
+            response in
             var found: [TopicPartition: Offset] = [:]
             for topic in response?.topics ?? [] {
                 for part in topic.partitions where part.errorCode == 0 && part.offset >= 0 {

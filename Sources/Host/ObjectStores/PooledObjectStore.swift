@@ -1,3 +1,4 @@
+import HTTPClients
 import Platform
 package import Ports
 import Vocabulary

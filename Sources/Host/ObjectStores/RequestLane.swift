@@ -1,4 +1,6 @@
+import CLinux
 import Glibc
+import HTTPClients
 import Platform
 import Ports
 import Vocabulary
@@ -41,7 +43,11 @@ final class RequestLane: Sendable {
             state.queue.append(job)
             if state.threads < min(threadsMax, state.busyThreads + state.queue.count) {
                 state.threads += 1
-                HostThread.startWithoutSignals(name) { [self] in while runNext() {} }
+                HostThread.startWithoutSignals(name) { [self] in
+                    // Hashing and copying whole objects must not delay the event loops.
+                    nt_lower_thread_priority()
+                    while runNext() {}
+                }
             }
             return true
         }
@@ -95,17 +101,5 @@ final class RequestLane: Sendable {
             return state.running.removeValue(forKey: pthread_self())
         }?.completion(result)
         return true
-    }
-}
-
-extension HostThread {
-    /// Leaves the process's signals to the thread that waits for them.
-    static func startWithoutSignals(_ name: String, _ body: @escaping @Sendable () -> Void) {
-        HostThread(name) {
-            var signals = sigset_t()
-            for signal in [SIGINT, SIGTERM, SIGHUP] { sigaddset(&signals, signal) }
-            pthread_sigmask(SIG_BLOCK, &signals, nil)
-            body()
-        }.detach()
     }
 }

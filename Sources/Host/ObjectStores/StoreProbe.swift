@@ -1,4 +1,5 @@
 import Cryptography
+import HTTPClients
 package import Ports
 
 /// Checks that a store allows every operation that the broker needs.

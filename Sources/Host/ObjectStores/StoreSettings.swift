@@ -1,3 +1,4 @@
+import HTTPClients
 package import Ports
 
 /// Where the object store is, and how to reach it. Validation does no I/O.

@@ -39,3 +39,15 @@ package struct HostThread: @unchecked Sendable {  // A pthread_t may be joined f
     /// It ends by itself; nobody waits for that.
     package func detach() { pthread_detach(handle) }
 }
+
+extension HostThread {
+    /// Leaves the process's signals to the thread that waits for them.
+    package static func startWithoutSignals(_ name: String, _ body: @escaping @Sendable () -> Void) {
+        HostThread(name) {
+            var signals = sigset_t()
+            for signal in [SIGINT, SIGTERM, SIGHUP] { sigaddset(&signals, signal) }
+            pthread_sigmask(SIG_BLOCK, &signals, nil)
+            body()
+        }.detach()
+    }
+}

@@ -2,6 +2,7 @@ import Authentication
 import Broker
 import CLinux
 import Glibc
+package import HTTPServing
 import Host
 package import Logging
 package import Loops
@@ -88,8 +89,8 @@ package final class Node: Sendable {
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
         http = open.ofHTTP.map {
-            let routes = HTTPRoutes.make(broker, reactor, limits, state, settings: settings, logger: logger, console: console)
-            return HTTPServer($0, tls: https, admitBody: routes.admitBody, respond: routes.respond)
+            let routes = HTTPRoutes.make(broker, reactor, limits, state, settings: settings, connectionsMax: budget.httpConnections, logger: logger, console: console)
+            return HTTPServer($0, tls: https, connectionsMax: budget.httpConnections, admitBody: routes.admitBody, respond: routes.respond)
         }
         self.settings = settings
         self.broker = broker
@@ -336,12 +337,15 @@ struct DescriptorBudget {
     let filesPerDisk: Int
     /// For the controller listeners, where every node holds a connection to each voter. Clients cannot take them.
     let controllerConnections: Int
+    /// The first 64 share the reserve.
+    let httpConnections: Int
     private static let reserve = 64
 
     init(connectionsMax: Int, disks: Int) {
         let total = Int(nt_raise_descriptor_limit())
         controllerConnections = min(2048, max(64, total / 16))
-        let limit = total - Self.reserve - controllerConnections
+        httpConnections = min(8192, max(Self.reserve, (total - 4096) / 3))
+        let limit = total - httpConnections - controllerConnections
         // Files come first to a third of what there is: without them there is nothing to serve.
         let files = min(8192, max(64, limit / 3))
         connections = max(16, min(connectionsMax, limit - files))

@@ -1,3 +1,5 @@
+import Vocabulary
+
 /// A name compared by Unicode canonical equivalence, as releases before `metadata.version` 3 compared all names.
 ///
 /// Only for reading their data and for running next to them. Use `ExactText` everywhere else.

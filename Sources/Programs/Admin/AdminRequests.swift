@@ -161,7 +161,7 @@ package enum AdminRequests {
     }
 
     /// Sets some configurations and takes others back to their defaults, leaving the rest alone (KIP-339).
-    private static func alterConfigs(
+    static func alterConfigs(
         _ type: Int8, _ name: String, set: [(name: String, value: String)], delete: [String]
     ) -> IncrementalAlterConfigsRequest {
         var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()

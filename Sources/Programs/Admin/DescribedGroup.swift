@@ -62,7 +62,7 @@ package struct DescribedGroup {
     }
 
     /// The group's leader wrote these bytes, so they may hold anything.
-    private static func partitions(in assignment: [UInt8]) -> [TopicPartition] {
+    static func partitions(in assignment: [UInt8]) -> [TopicPartition] {
         var at = 0
         guard let version = try? readInt16(assignment.span.bytes, &at, "version"), version >= 0,
             let parsed = try? ConsumerProtocolAssignment(

@@ -1,8 +1,13 @@
+package import JSONValues
+import Vocabulary
+
 extension JSON {
     /// A key, value or header value. Bytes that are not UTF-8 go into a field with the suffix `Base64`.
     package static func field(_ name: String, _ bytes: ArraySlice<UInt8>?) -> (String, JSON) {
         guard let bytes else { return (name, .null) }
-        return text(bytes).map { (name, .string($0)) } ?? (name + "Base64", .string(base64(bytes)))
+        return text(bytes).map { (name, .string($0)) } ?? (
+            name + "Base64", .string(Base64.encode(Array(bytes)))
+        )
     }
 
     /// `name` is always there. If it had to replace invalid UTF-8, `nameBase64` has the exact bytes.

@@ -1,4 +1,5 @@
 import Glibc
+package import JSONValues
 import Vocabulary
 
 /// Writes everything, whatever it takes.

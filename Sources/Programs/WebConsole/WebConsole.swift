@@ -1,21 +1,27 @@
+import Admin
 import CVersion
 import ClientRuntime
+package import HTTPServing
+import JSONValues
 import Loops
 import Platform
 package import Server
 import Vocabulary
 
-/// The console and its API. The HTTP thread authenticates a request, and a thread of its own handles it.
+/// The console and its API. The HTTP thread authenticates a request, and a pool handles it.
 package final class WebConsole: Sendable {
     private let host: ConsoleHost
     private let connections: ConnectionPool
     private let index: ClusterIndex = ClusterIndex()
     /// Together fewer than the HTTP server's connections, which leaves some for `/health` and `/metrics`.
-    private let requests: Slots = Slots(40, of: "API requests")
-    private let tails: Slots = Slots(16, of: "tails")
+    private let requests: HandlerPool
+    private let tails: HandlerPool = HandlerPool("http-tail", threadsMax: 16, queuedMax: 0)
     private let reads: Slots = Slots(4, of: "reads of records")
 
-    private init(_ host: ConsoleHost) { (self.host, connections) = (host, ConnectionPool(host)) }
+    private init(_ host: ConsoleHost) {
+        (self.host, connections) = (host, ConnectionPool(host))
+        requests = HandlerPool("http-api", threadsMax: 40, queuedMax: (host.connectionsMax - 64) * 3 / 4)
+    }
 
     package static func routes(for host: ConsoleHost) -> HTTPServer.Respond {
         let console = WebConsole(host)
@@ -38,14 +44,20 @@ package final class WebConsole: Sendable {
         do {
             let operation = try APIDocument.shared.operation(method: request.method, path: request.path)
             let caller = try admit(request, to: operation)
-            let slots = operation.id == "tailRecords" ? tails : requests
-            try slots.take()
-            HostThread("http-api") { [self] in
-                defer { slots.release() }
+            let (pool, subject) =
+                operation.id == "tailRecords" ? (tails, "16 tails") : (requests, "too many API requests")
+            pool.submit(byteCount: request.body.count) { [self] isAdmitted in
+                guard isAdmitted else {
+                    return respond(
+                        APIError(
+                            503, "TOO_MANY_REQUESTS",
+                            "This broker already serves \(subject). Retry, or use another broker."
+                        ).response)
+                }
                 do { try run(operation, request, caller, respond) } catch {
                     respond(Self.response(to: error))
                 }
-            }.detach()
+            }
         } catch {
             respond(Self.response(to: error))
         }
@@ -193,6 +205,7 @@ package final class WebConsole: Sendable {
 
     static func response(to error: any Error) -> HTTPServer.Answer {
         (error as? APIError)?.response ?? (error as? APIAccess.Refusal)?.response
+            ?? (error as? ResourceError).map { APIError($0.code, $0.message, about: $0.resource).response }
             ?? .error(500, "INTERNAL_ERROR", "\(error)")
     }
 }

@@ -1,4 +1,8 @@
 import ArgumentParser
+import BenchTool
+import CommandSupport
+import MirrorTool
+import QueueTool
 
 /// The subcommands, grouped as `--help` lists them.
 enum Commands {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
 import Glibc
 import Loops
 import Metadata

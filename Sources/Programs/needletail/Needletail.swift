@@ -2,6 +2,7 @@ import ArgumentParser
 import CLinux
 import CVersion
 import ClientRuntime
+import CommandSupport
 import Glibc
 import Vocabulary
 
@@ -31,6 +32,7 @@ struct Needletail: ParsableCommand {
             var command = try parseAsRoot(Array(arguments.dropFirst()))
             try command.run()
         } catch {
+            if let code = reportAdminError(error) { exit(withError: code) }
             let code = exitCode(for: error)
             if code.isSuccess || error is ExitCode { exit(withError: error) }
             report(error, isUsageError: code == .validationFailure)

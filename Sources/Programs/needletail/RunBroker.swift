@@ -1,4 +1,5 @@
 import ClientRuntime
+import CommandSupport
 import Glibc
 import Host
 import Logging

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 
 /// Recognizes `--version` after any command that has no option of that name.
 ///

@@ -4,7 +4,7 @@ package enum DeliverySchedule: Equatable, Sendable {
     /// Milliseconds since the epoch.
     case at(Int64)
 
-    private static let header: [UInt8] = Array("needletail.deliver-at".utf8)
+    package static let header: [UInt8] = Array("needletail.deliver-at".utf8)
 
     /// The last header counts, as with `Headers.lastHeader` in Kafka's client.
     package init(of record: RecordView, in payload: RawSpan) throws(RecordError) {

@@ -1,4 +1,5 @@
 import Glibc
+import HTTPClients
 import Platform
 import Ports
 import Vocabulary

@@ -1,3 +1,4 @@
+import HTTPClients
 import Ports
 
 /// Finds credentials in the order of the AWS SDKs. A source that is configured but fails is an error:

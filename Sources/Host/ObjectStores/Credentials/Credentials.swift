@@ -1,5 +1,5 @@
-import CJansson
 import Glibc
+import JSONValues
 import Ports
 
 struct Credentials: Equatable, Sendable {
@@ -22,9 +22,8 @@ extension Credentials {
     }
 
     init(json: [UInt8]) throws(ObjectError) {
-        let root = json_loads(String(decoding: json, as: UTF8.self), 0, nil)
-        defer { json_delete(root) }
-        try self.init { json_string_value(json_object_get(root, $0)).map { String(cString: $0) } }
+        let root = JSON(parsing: json)
+        try self.init { root?[$0]?.string }
     }
 
     /// Parses an RFC 3339 time.

@@ -1,3 +1,4 @@
+import HTTPClients
 import Ports
 
 /// Credentials from the agent of ECS or EKS, and from EC2's IMDSv2.

@@ -1,4 +1,5 @@
 import Glibc
+import HTTPClients
 import Ports
 
 /// The shared AWS configuration and credentials files.

@@ -1,4 +1,5 @@
 import Cryptography
+import HTTPClients
 import Ports
 
 /// Assumes roles through AWS STS.

@@ -1,4 +1,5 @@
 import Glibc
+import HTTPClients
 import Ports
 
 /// Performs one operation on a directory that several processes may share. A missing root is an empty store.

@@ -1,4 +1,5 @@
 import Glibc
+import HTTPClients
 import Ports
 
 /// The descriptor of a file or directory. Names inside a directory are never followed as symbolic links.

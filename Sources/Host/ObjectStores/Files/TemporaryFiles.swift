@@ -1,5 +1,6 @@
 import Cryptography
 import Glibc
+import HTTPClients
 import Ports
 import Synchronization
 

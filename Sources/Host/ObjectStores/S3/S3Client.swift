@@ -1,6 +1,8 @@
 import Cryptography
+import HTTPClients
 import Ports
 import Synchronization
+import Vocabulary
 
 /// Addresses, signs and retries S3 requests.
 final class S3Client: Sendable {

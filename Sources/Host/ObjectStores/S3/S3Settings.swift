@@ -1,3 +1,4 @@
+import HTTPClients
 import Ports
 
 /// The `remote.storage.s3.*` properties, with the AWS environment variables as their defaults.

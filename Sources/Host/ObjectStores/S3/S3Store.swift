@@ -1,3 +1,4 @@
+import HTTPClients
 import Ports
 
 /// Translates one operation into S3 requests.

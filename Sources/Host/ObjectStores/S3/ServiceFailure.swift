@@ -1,3 +1,4 @@
+import HTTPClients
 import Ports
 import Vocabulary
 

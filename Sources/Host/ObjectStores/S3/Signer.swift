@@ -1,5 +1,6 @@
 import Cryptography
 import Glibc
+import HTTPClients
 
 /// AWS Signature Version 4.
 struct Signer {

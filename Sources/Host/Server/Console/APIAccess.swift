@@ -1,4 +1,5 @@
 import Authentication
+package import HTTPServing
 package import Loops
 package import Metadata
 import Partitions

@@ -1,5 +1,6 @@
 import CLinux
 import Glibc
+import HTTPServing
 import Host
 import Loops
 import Metadata

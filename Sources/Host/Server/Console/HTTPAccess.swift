@@ -1,4 +1,5 @@
 import Authentication
+import HTTPServing
 import Host
 import Loops
 import Metadata

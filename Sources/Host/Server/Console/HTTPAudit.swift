@@ -1,4 +1,5 @@
 import Authentication
+import HTTPServing
 import Logging
 import Loops
 import Platform

@@ -1,5 +1,6 @@
 import Authentication
 import Cryptography
+import HTTPServing
 import Loops
 import Metadata
 import Platform

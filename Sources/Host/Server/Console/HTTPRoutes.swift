@@ -1,3 +1,4 @@
+import HTTPServing
 package import Host
 import Logging
 package import Loops
@@ -11,6 +12,7 @@ package struct ConsoleHost: Sendable {
     package let reactor: Reactor
     package let access: APIAccess
     package let originGuard: OriginGuard
+    package let connectionsMax: Int
     package let isServing: @Sendable () -> Bool
 }
 
@@ -18,7 +20,7 @@ package struct ConsoleHost: Sendable {
 enum HTTPRoutes {
     static func make(
         _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState,
-        settings: BrokerSettings,
+        settings: BrokerSettings, connectionsMax: Int,
         logger: Logger, console: ((ConsoleHost) -> HTTPServer.Respond)?
     ) -> (admitBody: HTTPServer.AdmitBody, respond: HTTPServer.Respond) {
         // The admin clients of a controller-only node are those of its controller listeners.
@@ -36,7 +38,8 @@ enum HTTPRoutes {
             broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
         let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: isLoopback(host))
         let consoleHost = ConsoleHost(
-            broker: broker, reactor: reactor, access: access, originGuard: originGuard
+            broker: broker, reactor: reactor, access: access, originGuard: originGuard,
+            connectionsMax: connectionsMax
         ) { state.phase == .ready }
         let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
 

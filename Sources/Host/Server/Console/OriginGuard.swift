@@ -1,4 +1,5 @@
 import Glibc
+package import HTTPServing
 import Vocabulary
 
 /// Keeps other web sites from using a visitor's browser to reach the HTTP port.

@@ -1,3 +1,4 @@
+import HTTPServing
 import Loops
 import Partitions
 import Vocabulary

@@ -1,4 +1,5 @@
 import Authentication
+import HTTPClients
 import Synchronization
 import TLS
 

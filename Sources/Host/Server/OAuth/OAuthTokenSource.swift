@@ -1,5 +1,7 @@
 import Authentication
 import Cryptography
+import HTTPClients
+import JSONValues
 import Platform
 import Synchronization
 package import TLS
@@ -80,7 +82,7 @@ package final class OAuthTokenSource: Sendable {
             return (text.split(whereSeparator: \.isWhitespace).joined(separator: " "), nil)
         case .remote(let remote):
             let response = try grantRequest(to: remote).send()
-            let document = JSONValue(parsing: response.body)
+            let document = JSON(parsing: response.body)
             guard response.status == 200 || response.status == 201 else {
                 // Only the error code: a description could repeat the credentials.
                 throw response.failure(
@@ -120,7 +122,7 @@ package final class OAuthTokenSource: Sendable {
     }
 
     private static func remainingMs(of token: String) -> Int64? {
-        let claims = (try? JSONWebSignature(parsing: token)).flatMap { JSONValue(parsing: $0.payload) }
+        let claims = (try? JSONWebSignature(parsing: token)).flatMap { JSON(parsing: $0.payload) }
         return JWTValidator.milliseconds(claims?["exp"]).map { $0 - SystemClock.timestamp().milliseconds }
     }
 }

@@ -1,14 +1,15 @@
 package import Authentication
 import Cryptography
+import JSONValues
 import Vocabulary
 
 /// Makes the unsigned tokens of Kafka's development login, from the `unsecuredLogin` options of a JAAS entry.
 package struct UnsecuredToken: Sendable {
-    private let claims: [ExactText: JSONValue]
+    private let claims: [ExactText: JSON]
     private let lifetimeSeconds: Int64
 
     package init(_ entry: JAASEntry) throws(OAuthError) {
-        var claims = entry.options(prefixed: "unsecuredLoginStringClaim_").mapValues(JSONValue.string)
+        var claims = entry.options(prefixed: "unsecuredLoginStringClaim_").mapValues(JSON.string)
         for (name, text) in entry.options(prefixed: "unsecuredLoginNumberClaim_") {
             guard let number = Double(text), number.isFinite else {
                 throw OAuthError("unsecuredLoginNumberClaim_\(name) is not a number")
@@ -36,7 +37,7 @@ package struct UnsecuredToken: Sendable {
         var claims = claims
         claims["iat".exact] = .number(Double(nowMs / 1000))
         claims["exp".exact] = .number(Double(nowMs / 1000 + lifetimeSeconds))
-        return [#"{"alg":"none"}"#, JSONValue.object(claims).text, ""]
+        return [#"{"alg":"none"}"#, JSON.object(claims.map { ($0.text, $1) }).canonical.description, ""]
             .map { Base64.encode(Array($0.utf8), alphabet: .url) }.joined(separator: ".")
     }
 }

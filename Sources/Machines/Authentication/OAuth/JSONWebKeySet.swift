@@ -1,4 +1,5 @@
 import Cryptography
+import JSONValues
 import Synchronization
 import Vocabulary
 
@@ -23,7 +24,7 @@ package struct JSONWebKeySet: Sendable {
 
     /// Skips keys that cannot verify signatures, as section 5 requires, and fails if none is left.
     package init(parsing bytes: [UInt8], allowsEmpty: Bool = false) throws(SecurityConfigurationError) {
-        guard let entries = JSONValue(parsing: bytes)?["keys"]?.array else {
+        guard let entries = JSON(parsing: bytes)?["keys"]?.array else {
             throw SecurityConfigurationError("The key set is not a JSON object with a \"keys\" array.")
         }
         keys = entries.compactMap { entry in
@@ -40,12 +41,12 @@ package struct JSONWebKeySet: Sendable {
     package var count: Int { keys.count }
     package var keyIDs: [String] { keys.compactMap(\.id) }
 
-    private static func isForSignatures(_ entry: JSONValue) -> Bool {
+    private static func isForSignatures(_ entry: JSON) -> Bool {
         (entry["use"] ?? .string("sig")) == .string("sig")
             && entry["key_ops"]?.array?.contains(.string("verify")) != false
     }
 
-    private static func publicKey(_ entry: JSONValue) -> PublicKey? {
+    private static func publicKey(_ entry: JSON) -> PublicKey? {
         func bytes(_ name: String) -> [UInt8]? {
             // Some providers pad these values, or use the standard alphabet.
             guard let text = entry[name]?.string else { return nil }

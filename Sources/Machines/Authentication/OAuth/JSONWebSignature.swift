@@ -1,4 +1,5 @@
 import Cryptography
+import JSONValues
 import Vocabulary
 
 /// A JSON Web Signature in compact form (RFC 7515).
@@ -28,7 +29,7 @@ package struct JSONWebSignature {
         let parts = token.fields(separatedBy: ".", maxSplits: 3)
         let decoded = parts.compactMap { Base64.decode($0, alphabet: .url) }
         guard parts.count == 3, decoded.count == 3, decoded[0].count <= Self.headerBytesMax,
-            let header = JSONValue(parsing: decoded[0]),
+            let header = JSON(parsing: decoded[0]),
             let algorithm = header["alg"]?.string
         else { throw .invalidToken("The token is not a JSON Web Token.") }
         guard header["crit"] == nil else {

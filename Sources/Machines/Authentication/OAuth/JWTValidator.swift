@@ -1,3 +1,4 @@
+package import JSONValues
 import Vocabulary
 
 package struct ValidatedToken: Equatable, Sendable {
@@ -34,7 +35,7 @@ package struct JWTValidator: Sendable {
             throw .invalidToken(
                 "The token is signed, but this listener has no sasl.oauthbearer.jwks.endpoint.url.")
         }
-        guard let claims = JSONValue(parsing: signed.payload) else {
+        guard let claims = JSON(parsing: signed.payload) else {
             throw .invalidToken("The token's claims are not valid JSON.")
         }
         let subject = Self.trimmed(claims[subjectClaim]?.string ?? "")
@@ -46,12 +47,12 @@ package struct JWTValidator: Sendable {
     }
 
     /// A NumericDate in milliseconds. Nil unless it is a number between 1970 and the year 30,000.
-    package static func milliseconds(_ date: JSONValue?) -> Int64? {
+    package static func milliseconds(_ date: JSON?) -> Int64? {
         guard let seconds = date?.number, (0...9e11).contains(seconds) else { return nil }
         return Int64(seconds * 1000)
     }
 
-    private func checkParties(_ claims: JSONValue, user: String) throws(SASLFailure) {
+    private func checkParties(_ claims: JSON, user: String) throws(SASLFailure) {
         if let issuer, claims["iss"]?.string?.exact != issuer.exact {
             let found = (claims["iss"]?.string ?? "").excerpt
             throw .invalidToken("The token's issuer \(found) is not the expected issuer.", user: user)
@@ -66,7 +67,7 @@ package struct JWTValidator: Sendable {
         }
     }
 
-    private func checkTimes(_ claims: JSONValue, user: String, nowMs: Int64) throws(SASLFailure) -> Int64 {
+    private func checkTimes(_ claims: JSON, user: String, nowMs: Int64) throws(SASLFailure) -> Int64 {
         for name in ["nbf", "iat"] where claims[name] != nil && Self.milliseconds(claims[name]) == nil {
             throw .invalidToken("The token's \(name) claim is not a time.", user: user)
         }
@@ -87,17 +88,18 @@ package struct JWTValidator: Sendable {
         return expiry > nowMs ? expiry : expiry + clockSkewMs
     }
 
-    private func checkScopes(_ claims: JSONValue, user: String) throws(SASLFailure) {
+    private func checkScopes(_ claims: JSON, user: String) throws(SASLFailure) {
         let claim = claims[scopeClaim]
         let granted = claim?.array?.compactMap(\.string) ?? claim?.string?.fields(separatedBy: " ") ?? []
         guard let missing = requiredScopes.first(where: { !granted.map(\.exact).contains($0.exact) }) else {
             return
         }
-        let report = JSONValue.object([
-            "status": .string("insufficient_scope"), "scope": .string(requiredScopes.joined(separator: " ")),
+        let report = JSON.object([
+            ("scope", .string(requiredScopes.joined(separator: " "))),
+            ("status", .string("insufficient_scope")),
         ])
         throw SASLFailure(
-            reason: "The token lacks the scope \(missing).", clientMessage: report.text, user: user)
+            reason: "The token lacks the scope \(missing).", clientMessage: report.description, user: user)
     }
 
     /// Kafka trims the subject, so ACLs name it without surrounding spaces.

@@ -1,5 +1,6 @@
 import Cryptography
 import Synchronization
+import Vocabulary
 
 /// SCRAM credentials derived from delegation tokens. Token ids are not secret, so without this cache anybody
 /// who knows one could make an event loop run PBKDF2 for every attempt.

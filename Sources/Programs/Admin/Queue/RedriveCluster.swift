@@ -2,9 +2,6 @@ package import Client
 package import Messages
 package import Vocabulary
 
-/// A partition's offsets, and a requested one, which may be outside the log.
-package typealias LocatedOffset = (place: TopicPartition, start: Int64, end: Int64, offset: Int64)
-
 /// The records of one fetch, and the offset to continue at.
 package typealias RecordPage = (records: [(offset: Int64, record: RecordToSend)], next: Int64)
 

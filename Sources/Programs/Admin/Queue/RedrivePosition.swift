@@ -53,7 +53,7 @@ package final class RedrivePosition {
             try cluster.commit(offset, in: place, for: group, member: epoch.map { (memberID, $0) })
         }
         var error = try commit()
-        if error == .unknownMemberId || error == .staleMemberEpoch {
+        if [.unknownMemberId, .staleMemberEpoch, .nonEmptyGroup].contains(error) {
             try renewLock()
             error = try commit()
         }

@@ -45,13 +45,13 @@ package final class SocketDriver<Machine: ClientMachine> {
     private var events = [nt_event](repeating: nt_event(), count: 256)
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    package init(_ machines: [Machine], tls: TLSContext?) {
+    package init(_ machines: [Machine], tls: TLSContext?, handlesSignals: Bool = true) {
         self.machines = machines
         self.tls = tls
         wakes = Array(repeating: now(), count: machines.count)
         epoll = nt_epoll_create()
-        signals = nt_signalfd([SIGINT, SIGTERM], 2)
-        nt_ignore_sigpipe()
+        signals = handlesSignals ? nt_signalfd([SIGINT, SIGTERM], 2) : -1
+        if handlesSignals { nt_ignore_sigpipe() }
         nt_epoll_add(epoll, resolver.descriptor, NT_READABLE, UInt64(resolver.descriptor))
         if signals >= 0 { nt_epoll_add(epoll, signals, NT_READABLE, UInt64(signals)) }
     }

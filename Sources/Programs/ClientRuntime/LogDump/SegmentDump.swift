@@ -1,6 +1,8 @@
 import CLinux
 import Glibc
+import JSONValues
 import Records
+import Vocabulary
 
 /// A `.log` file: its batches in order.
 package struct SegmentDump {
@@ -133,7 +135,7 @@ package struct SegmentDump {
 
     private func show(_ range: Range<Int>?, _ payload: [UInt8]) -> TerminalLine {
         guard let range else { return TerminalLine(JSON.null) }
-        guard let text = JSON.text(payload[range]) else { return TerminalLine("base64:" + base64(payload[range])) }
+        guard let text = JSON.text(payload[range]) else { return TerminalLine("base64:" + Base64.encode(Array(payload[range]))) }
         return TerminalLine(JSON.string(text))
     }
 

@@ -12,21 +12,23 @@ package final class ConsumeLoop {
     }
 
     package let driver: SocketDriver<ConsumerClient>
-    package let topic: String
+    package let topics: [String]
+    /// Where partitions stop before their end.
+    package var limits: [TopicPartition: Offset] = [:]
     private let format: RecordFormat
     private let countMax: Int
     package private(set) var printed = 0
     package private(set) var output = Output()
     package private(set) var failures: [(place: TopicPartition, error: ClientError)] = []
     /// Behind the last record that was printed, and of those that somebody took.
-    private var printedUpTo: [Int32: Int64] = [:]
+    private var printedUpTo: [TopicPartition: Int64] = [:]
     /// Partitions that somebody was told of, since they cannot be read.
     private var troubled: Set<TopicPartition> = []
-    package private(set) var positions: [Int32: Int64] = [:]
+    package private(set) var positions: [TopicPartition: Int64] = [:]
 
-    package init(_ client: ConsumerClient, tls: TLSContext?, topic: String, format: RecordFormat, countMax: Int?) {
+    package init(_ client: ConsumerClient, tls: TLSContext?, topics: [String], format: RecordFormat, countMax: Int?) {
         driver = SocketDriver([client], tls: tls)
-        self.topic = topic
+        self.topics = topics
         self.format = format
         self.countMax = countMax ?? .max
     }
@@ -37,11 +39,11 @@ package final class ConsumeLoop {
             return client.takeFailures()
         }
         failures.removeAll { $0.place == place }
-        (positions[place.partition], printedUpTo[place.partition]) = (nil, nil)
+        (positions[place], printedUpTo[place]) = (nil, nil)
     }
 
     /// Restores the position of a partition that is assigned again.
-    package func resume(_ partition: Int32, at offset: Int64) { (positions[partition], printedUpTo[partition]) = (offset, offset) }
+    package func resume(_ place: TopicPartition, at offset: Int64) { (positions[place], printedUpTo[place]) = (offset, offset) }
 
     package var view: ClusterView { driver.machines[0].cluster.view }
 
@@ -78,10 +80,10 @@ package final class ConsumeLoop {
             try chunk.forEachRecord { record, payload in
                 format.write(record, of: chunk.place, payload, &output)
                 printed += 1
-                printedUpTo[chunk.place.partition] = record.offset.value + 1
+                printedUpTo[chunk.place] = record.offset.value + 1
                 return printed < countMax && !output.isClosed
             }
-            if !isStopped { printedUpTo[chunk.place.partition] = chunk.next.value }
+            if !isStopped { printedUpTo[chunk.place] = chunk.next.value }
         } catch {
             output.flush()
             throw UnreadableChunk(place: chunk.place, from: chunk.from, cause: error)

@@ -1,4 +1,5 @@
 package import Client
+package import JSONValues
 import Records
 package import Vocabulary
 

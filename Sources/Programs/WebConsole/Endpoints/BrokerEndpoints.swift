@@ -1,15 +1,22 @@
 import Admin
 import Client
 import ClientRuntime
+import Glibc
+import HTTPServing
 import HashTreeCollections
+import JSONValues
 import Loops
 import Messages
 import Metadata
+import Platform
 import Server
 import Vocabulary
 
 /// Cordons and drains the broker that a request names.
 struct BrokerEndpoints {
+    /// A second one would take the throttle of the first for the value to restore.
+    private static let throttledDrains: Slots = Slots(1, of: "throttled drain")
+
     let id: BrokerID
     private let call: APICall
 
@@ -21,15 +28,11 @@ struct BrokerEndpoints {
         }
     }
 
+    private var operations: MoveOperations { MoveOperations(call.admin) }
+
     @discardableResult
     func cordon(_ isCordoned: Bool) throws -> HTTPServer.Answer {
-        let name = "cordoned.log.dirs"
-        let request = AdminRequests.alterBrokerConfigs(
-            id.value, set: isCordoned ? [(name, "*")] : [], delete: isCordoned ? [] : [name])
-        for result in try call.kafka.call(request, to: id).responses {
-            try APIError.check(
-                result.errorCode, result.errorMessage, about: "the configuration of broker \(id)")
-        }
+        try operations.cordon(id.value, isCordoned)
         return .done
     }
 
@@ -38,13 +41,11 @@ struct BrokerEndpoints {
         var moves = try plan()
         if !isDryRun {
             // A caller who may not reassign must not leave the broker cordoned.
-            try start([])
+            try operations.start([])
             if call.image.brokers[id]?.isFenced == false { try cordon(true) }
             // Includes the topics that were created before the cordon.
             moves = try plan()
-            for first in stride(from: 0, to: moves.count, by: 1000) {
-                try start(moves[first...].prefix(1000))
-            }
+            try start(moves)
         }
         let shown = moves.prefix(100).map { move -> JSON in
             [
@@ -88,18 +89,36 @@ struct BrokerEndpoints {
                 + "eligible broker. Add a broker, uncordon one, or lower the replication factor.")
     }
 
-    private func start(_ moves: ArraySlice<BalancePlan.Move>) throws {
-        let response = try call.kafka.call(
-            AdminRequests.reassign(moves.map { ($0.name.topic, $0.name.partition, $0.replicas.map(\.value)) })
-        )
-        try APIError.check(response.errorCode, response.errorMessage, about: "the reassignment")
-        for topic in response.responses {
-            for result in topic.partitions where ErrorCode.of(result.errorCode) != .unknownTopicOrPartition {
-                try APIError.check(
-                    result.errorCode, result.errorMessage,
-                    about: "the reassignment of \(topic.name)-\(result.partitionIndex)")
-            }
+    private func start(_ moves: [BalancePlan.Move]) throws {
+        let rate = moves.isEmpty ? nil : call.body["bytesPerSecond"]?.integer
+        let throttles = rate == nil ? [] : try operations.throttles(of: Set(moves.map(\.name.topic)).sorted())
+        if rate != nil { try Self.throttledDrains.take() }
+        defer { if rate != nil { restoreWhenDrained(throttles) } }
+        try operations.limit(throttles, toBytesPerSecond: rate ?? 0)
+        for first in stride(from: 0, to: moves.count, by: 1000) {
+            try operations.start(
+                moves[first...].prefix(1000).map {
+                    ($0.name.topic, $0.name.partition, $0.replicas.map(\.value))
+                })
         }
+    }
+
+    private func isDraining(_ image: ClusterImage) -> Bool {
+        image.topicsByName.contains { image.partitions(of: $0).contains { $0.removing.contains(id) } }
+    }
+
+    private func restoreWhenDrained(_ throttles: [MoveOperations.Throttle]) {
+        HostThread("http-drain") {
+            defer { Self.throttledDrains.release() }
+            while call.host.isServing(), isDraining(call.image) {
+                sleep(1)
+            }
+            // The audit log has each refusal.
+            for _ in 0..<60 {
+                if (try? operations.restore(throttles)) != nil { return }
+                sleep(1)
+            }
+        }.detach()
     }
 }
 
@@ -107,8 +126,7 @@ struct ReassignmentList {
     let call: APICall
 
     func json() throws -> JSON {
-        let response = try call.kafka.call(AdminRequests.listReassignments())
-        try APIError.check(response.errorCode, response.errorMessage, about: "reassignments")
+        let response = try MoveOperations(call.admin).ongoing()
         let all = response.topics.flatMap { topic in
             topic.partitions.map { (TopicPartition(topic: topic.name, partition: $0.partitionIndex), $0) }
         }

@@ -2,6 +2,7 @@ import Admin
 import Client
 import ClientRuntime
 import HashTreeCollections
+import JSONValues
 import Loops
 import Messages
 import Metadata

@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary

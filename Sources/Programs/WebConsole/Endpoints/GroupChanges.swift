@@ -1,5 +1,8 @@
+import Admin
 import Client
 import ClientRuntime
+import HTTPServing
+import JSONValues
 import Loops
 import Messages
 import Server
@@ -14,11 +17,7 @@ struct GroupChanges {
 
     func delete() throws -> HTTPServer.Answer {
         guard queries.hasCoordinators else { throw APIError(.groupIdNotFound, about: subject) }
-        var request = DeleteGroupsRequest()
-        request.groupsNames = [queries.id]
-        for result in try call.kafka.callWithRetries(request).results {
-            try APIError.check(result.errorCode, about: subject)
-        }
+        try APIError.check(try queries.operations.delete(queries.id).rawValue, about: subject)
         return .done
     }
 
@@ -44,39 +43,27 @@ struct GroupChanges {
     }
 
     func commit() throws -> HTTPServer.Answer {
-        var request = OffsetCommitRequest()
-        request.groupId = queries.id
+        var offsets: [TopicPartition: Int64] = [:]
         // Everything is looked up first, so that a mistake in one entry changes nothing.
         for (name, entries) in Dictionary(
             grouping: call.body["offsets"]?.items ?? [], by: { $0["topic"]?.string ?? "" })
         {
-            var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
             let known = try PartitionQueries(call).topic(name)
-            topic.name = name
-            topic.partitions = try entries.map { entry in
-                var partition = OffsetCommitRequest.OffsetCommitRequestPartition()
-                partition.partitionIndex = try known.place(entry["partition"]?.integer ?? 0).partition
-                partition.committedOffset = entry["offset"]?.integer ?? 0
-                return partition
+            for entry in entries {
+                offsets[try known.place(entry["partition"]?.integer ?? 0)] = entry["offset"]?.integer ?? 0
             }
-            request.topics.append(topic)
         }
         try queries.findCoordinator()
-        if var denied = request.topics.first(where: { !call.allows(Access(.read, topic: $0.name)) }) {
+        if let name = Set(offsets.keys.map(\.topic)).first(where: { !call.allows(Access(.read, topic: $0)) })
+        {
             // The coordinator would commit the other topics. This request commits nothing, and audits the denial.
-            denied.partitions = []
-            request.topics = [denied]
-            _ = try call.kafka.call(request)
-            throw APIError(.topicAuthorizationFailed, about: "READ on topic \(denied.name)")
+            _ = try queries.operations.commit(
+                [TopicPartition(topic: name, partition: -1): 0], for: queries.id)
+            throw APIError(.topicAuthorizationFailed, about: "READ on topic \(name)")
         }
-        for topic in try call.kafka.callWithRetries(request).topics {
-            for result in topic.partitions {
-                let isActive = [.unknownMemberId, .illegalGeneration].contains(ErrorCode.of(result.errorCode))
-                if isActive { throw APIError(.nonEmptyGroup, about: subject) }
-                try APIError.check(
-                    result.errorCode,
-                    about: "the offset of \(subject) in \(topic.name)-\(result.partitionIndex)")
-            }
+        for (place, error) in try queries.operations.commit(offsets, for: queries.id) where error != .none {
+            throw APIError(
+                error, about: error == .nonEmptyGroup ? subject : "the offset of \(subject) in \(place)")
         }
         return .done
     }

@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import JSONValues
 import Loops
 import Messages
 import Metadata
@@ -17,7 +18,7 @@ struct GroupViews {
     func list() throws -> JSON {
         var listed: [ListGroupsResponse.ListedGroup] = []
         if queries.hasCoordinators {
-            let response = try call.kafka.callWithRetries(ListGroupsRequest())
+            let response = try call.admin.call(ListGroupsRequest())
             try APIError.check(response.errorCode, about: "groups")
             listed = response.groups
         }

@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -19,19 +20,11 @@ struct ResetTarget {
 
     /// - Parameter known: the group's partitions, whose topics are the default.
     func locate(known: [TopicPartition]) throws -> [LocatedOffset] {
-        let logs = try queries.locateStarts(of: try places(known: known))
-        let byTime = try call.body["timestamp"]?.integer.map {
-            try queries.offsets(of: logs.map(\.place), at: $0, isRequired: true)
-        }
-        return try logs.map { log in
-            guard byTime == nil || byTime?[log.place] != nil else {
-                throw APIError(.leaderNotAvailable, about: "partition \(log.place)")
-            }
-            let found = byTime?[log.place].flatMap { $0.offset < 0 ? nil : $0.offset }
-            let offset =
-                call.body["to"]?.string == "earliest" ? log.start : call.body["offset"]?.integer ?? found
-            return (log.place, log.start, log.end, offset ?? log.end)
-        }
+        let position: LogPosition =
+            call.body["timestamp"]?.integer.map { .time($0) } ?? call.body["offset"]?.integer.map {
+                .offset($0)
+            } ?? (call.body["to"]?.string == "earliest" ? .earliest : .latest)
+        return try queries.locate(position, in: try places(known: known))
     }
 
     private func places(known: [TopicPartition]) throws -> [TopicPartition] {

@@ -1,4 +1,5 @@
 import ClientRuntime
+import JSONValues
 import Loops
 import Messages
 import Metadata

@@ -1,5 +1,7 @@
 import Admin
 import ClientRuntime
+import HTTPServing
+import JSONValues
 import Messages
 import Metadata
 import Server

@@ -1,6 +1,7 @@
 import Admin
 import ClientRuntime
 import HashTreeCollections
+import JSONValues
 import Loops
 import Messages
 import Metadata

@@ -1,4 +1,6 @@
+import Admin
 import ClientRuntime
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -15,7 +17,7 @@ struct TransactionList {
         if call.image.topic(named: TopicName.transactionState) != nil {
             var request = ListTransactionsRequest()
             request.stateFilters = call.parameters["open"]?.isTrue == true ? Self.openStates : []
-            let response = try call.kafka.callWithRetries(request)
+            let response = try call.admin.call(request)
             try APIError.check(response.errorCode, about: "transactions")
             listed = response.transactionStates
         }

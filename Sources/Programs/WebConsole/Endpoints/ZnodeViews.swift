@@ -1,6 +1,7 @@
 import ClientRuntime
 import Coordination
 import Host
+import JSONValues
 import Loops
 import Platform
 import Server

@@ -1,3 +1,4 @@
+import Admin
 import Messages
 import Vocabulary
 
@@ -41,7 +42,7 @@ struct GroupLags {
         let own = results[place]?[committed ?? 0]
         guard let start = starts[place]?.offset, let end = (own ?? results[place]?.values.first)?.offset
         else { return nil }
-        let records = max(0, end - max(start, committed ?? 0))
+        let records = OffsetOperations.lag(committed: committed, start: start, end: end)
         let age = own.flatMap { $0.timestamp < 0 ? nil : Double(max(0, nowMs - $0.timestamp)) / 1000 }
         return Lag(end: end, records: records, seconds: records == 0 ? 0 : age)
     }

@@ -6,6 +6,8 @@ import Vocabulary
 
 /// Looks up groups and their offsets for the endpoints.
 struct GroupQueries {
+    typealias Results<Value> = [ExactText: Result<Value, APIError>]
+
     let call: APICall
 
     /// The one that the request names.
@@ -18,76 +20,37 @@ struct GroupQueries {
         return try result.get()
     }
 
-    func describe(_ ids: [String], withHistory: Bool = false) throws -> [ExactText: Result<
-        DescribedGroup, APIError
-    >] {
-        if ids.isEmpty { return [:] }
-        var (found, newer, classic) = (
-            [ExactText: Result<DescribedGroup, APIError>](), ConsumerGroupDescribeRequest(),
-            DescribeGroupsRequest()
-        )
-        (classic.groups, classic.includeRebalances, newer.includeRebalances) = (ids, withHistory, withHistory)
-        for group in try call.kafka.callWithRetries(classic).groups {
-            let error =
-                group.errorCode == 0 && group.groupState == "Dead"
-                ? .groupIdNotFound : ErrorCode.of(group.errorCode)
-            if error == .groupIdNotFound { newer.groupIds.append(group.groupId) }
-            found[group.groupId.exact] =
-                error == .none
-                ? .success(DescribedGroup(group)) : .failure(APIError(error, about: "group \(group.groupId)"))
-        }
-        for group in newer.groupIds.isEmpty ? [] : try call.kafka.callWithRetries(newer).groups {
-            found[group.groupId.exact] =
-                group.errorCode == 0
-                ? .success(DescribedGroup(group))
-                : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
-        }
-        return found
+    var operations: GroupOperations { GroupOperations(call.admin) }
+    var hasCoordinators: Bool { call.image.topic(named: TopicName.consumerOffsets) != nil }
+
+    func describe(_ ids: [String], withHistory: Bool = false) throws -> Results<DescribedGroup> {
+        named(try operations.describe(ids, withHistory: withHistory))
     }
 
-    func describeShareGroups(_ ids: [String]) throws -> [ExactText: Result<DescribedGroup, APIError>] {
-        if ids.isEmpty || !call.image.supportsShareGroups { return [:] }
-        var request = ShareGroupDescribeRequest()
-        request.groupIds = ids
-        return try call.kafka.callWithRetries(request).groups.reduce(into: [:]) { found, group in
-            found[group.groupId.exact] =
-                group.errorCode == 0
-                ? .success(DescribedGroup(group))
-                : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
-        }
+    func describeShareGroups(_ ids: [String]) throws -> Results<DescribedGroup> {
+        call.image.supportsShareGroups ? named(try operations.describeShareGroups(ids)) : [:]
     }
 
-    func committedOffsets(of ids: [String]) throws -> [ExactText: Result<[TopicPartition: Int64], APIError>] {
-        if ids.isEmpty { return [:] }
-        var request = OffsetFetchRequest()
-        request.groups = ids.map { id in
-            var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-            (group.groupId, group.topics) = (id, nil)
-            return group
-        }
-        return try call.kafka.callWithRetries(request).groups.reduce(into: [:]) { found, group in
-            var offsets: [TopicPartition: Int64] = [:]
-            for topic in group.topics {
-                for partition in topic.partitions where partition.committedOffset >= 0 {
-                    offsets[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] =
-                        partition.committedOffset
-                }
-            }
-            found[group.groupId.exact] =
-                group.errorCode == 0
-                ? .success(offsets)
-                : .failure(APIError(.of(group.errorCode), about: "group \(group.groupId)"))
-        }
+    func committedOffsets(of ids: [String]) throws -> Results<[TopicPartition: Int64]> {
+        named(try operations.committed(ids))
     }
 
     /// Creates the topic of the offsets if no group has existed yet, as any client does.
     func findCoordinator() throws {
-        var request = FindCoordinatorRequest()
-        request.coordinatorKeys = [id]
-        for result in try call.kafka.callWithRetries(request).coordinators {
-            try APIError.check(result.errorCode, about: "group \(id)")
+        do { try call.admin.coordinator(of: id.exact) } catch let error as ClientError {
+            throw APIError(error.code, about: "group \(id)")
         }
     }
 
-    var hasCoordinators: Bool { call.image.topic(named: TopicName.consumerOffsets) != nil }
+    private func named<Value>(_ results: GroupOperations.Results<Value>) -> Results<Value> {
+        results.reduce(into: [:]) { found, entry in
+            found[entry.key] = entry.value.mapError { APIError($0.code, about: "group \(entry.key)") }
+        }
+    }
+}
+
+extension ClientError {
+    fileprivate var code: ErrorCode {
+        if case .broker(let code, _) = self { code } else { .coordinatorNotAvailable }
+    }
 }

@@ -1,3 +1,4 @@
+import Admin
 import Client
 import Glibc
 import Messages
@@ -21,7 +22,7 @@ struct KafkaSession {
             let (response, throttleMs) = try socket.get().receive(
                 responseTo: Request.self, version: version, by: deadline)
             pool.give(try socket.get(), key, throttleMs: throttleMs)
-            if KafkaSession.errors(in: response, version: version).contains(.throttlingQuotaExceeded) {
+            if response.errors(in: version...version).contains(.throttlingQuotaExceeded) {
                 var error = APIError(
                     .throttlingQuotaExceeded, "It is exceeded.", about: "the quota controller_mutation_rate")
                 error.setRetryAfter(milliseconds: Int64(throttleMs))
@@ -43,7 +44,7 @@ struct KafkaSession {
     static let changeTimeoutMs: Int32 = 10_000
     /// For details that a page can do without. It keeps a silent broker from delaying the page.
     static let detailTimeoutMs: Int64 = 1000
-    private static let retryMs: Int64 = 2000
+    static let timeoutMs: Int64 = 15_000
 
     private let caller: APIAccess.Caller
     private let pool: ConnectionPool
@@ -51,11 +52,11 @@ struct KafkaSession {
     init(_ caller: APIAccess.Caller, _ pool: ConnectionPool) { (self.caller, self.pool) = (caller, pool) }
 
     func send<Request: RequestMessage>(
-        _ request: Request, to broker: BrokerID? = nil, timeoutMs: Int64 = 15_000
+        _ request: Request, to broker: BrokerID? = nil, timeoutMs: Int64 = timeoutMs, versionMax: Int16 = .max
     ) -> Pending<Request> {
         let key = ConnectionPool.Key(
             caller: caller, purpose: ConnectionPool.Purpose(Request.apiKey), broker: broker)
-        let version = Self.version(of: Request.apiKey)
+        let version = min(versionMax, Self.version(of: Request.apiKey))
         // Taking a connection may wait for a quota, which does not count as the broker's time.
         let taken = Result { () throws(APIError) in try pool.take(key) }
         let deadline = SystemClock.instant().adding(milliseconds: timeoutMs)
@@ -73,43 +74,6 @@ struct KafkaSession {
         try send(request, to: broker).response()
     }
 
-    /// Repeats a request for up to two seconds while a leader or coordinator is not ready. The request had no effect then.
-    func callWithRetries<Request: RequestMessage>(_ request: Request) throws -> Request.Response {
-        let deadline = SystemClock.instant().adding(milliseconds: Self.retryMs)
-        while true {
-            let response = try call(request)
-            guard Self.isTransient(response, to: request), SystemClock.instant() < deadline else {
-                return response
-            }
-            usleep(50_000)
-        }
-    }
-
-    /// The same in parallel. A request without a response is left out.
-    func callAllWithRetries<Request: RequestMessage>(_ requests: [Request], timeoutMs: Int64) throws
-        -> [Request.Response]
-    {
-        let deadline = SystemClock.instant().adding(milliseconds: Self.retryMs)
-        var (open, responses) = (requests, [Request.Response]())
-        while true {
-            let results = try open.map { ($0, send($0, timeoutMs: timeoutMs)) }.compactMap {
-                request, pending in
-                try pending.responseInTime().map { (request: request, response: $0) }
-            }
-            let mayRetry = SystemClock.instant() < deadline
-            open = []
-            for (request, response) in results {
-                if mayRetry, Self.isTransient(response, to: request) {
-                    open.append(request)
-                } else {
-                    responses.append(response)
-                }
-            }
-            if open.isEmpty { return responses }
-            usleep(50_000)
-        }
-    }
-
     /// In parallel. Brokers that do not respond in time are missing from the result.
     func callEach<Request: RequestMessage>(
         _ request: Request, on brokers: [BrokerID], timeoutMs: Int64 = detailTimeoutMs
@@ -122,18 +86,6 @@ struct KafkaSession {
         .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress, .notLeaderOrFollower,
         .leaderNotAvailable, .offsetNotAvailable,
     ]
-
-    private static func isTransient<Request: RequestMessage>(
-        _ response: Request.Response, to request: Request
-    ) -> Bool {
-        !errors(in: response, version: version(of: Request.apiKey)).isDisjoint(with: transient)
-    }
-
-    private static func errors(in response: some ResponseMessage, version: Int16) -> Set<ErrorCode> {
-        var errors: Set<ErrorCode> = []
-        response.forEachErrorCode(version: version) { errors.insert(.of($0)) }
-        return errors
-    }
 
     /// The latest, except where that identifies topics only by id.
     private static func version(of apiKey: Int16) -> Int16 {

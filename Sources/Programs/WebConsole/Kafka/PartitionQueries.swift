@@ -20,7 +20,7 @@ struct PartitionQueries {
 
     init(_ call: APICall) { self.call = call }
 
-    var runningBrokers: [BrokerID] { call.image.brokersByID.filter { !$0.isFenced }.map(\.id) }
+    var runningBrokers: [BrokerID] { call.admin.runningBrokers }
 
     /// Includes the entries with errors. Never creates a topic.
     func metadata(of names: [String]) throws -> [Topic] {
@@ -56,53 +56,19 @@ struct PartitionQueries {
         timeOf: [TopicPartition: Int64] = [:],
         isRequired: Bool = false
     ) throws -> Offsets {
-        // One request for each leader, so that a silent one does not hide the others.
-        let image = call.image
-        let byLeader = Dictionary(grouping: places) { place in
-            image.topicIDs[place.topic.exact].flatMap { image.partition($0, place.partition)?.leader }
-                ?? .none
-        }
-        let requests = byLeader.filter { $0.key != .none }.values.map { places in
-            var request = ListOffsetsRequest()
-            (request.replicaId, request.isolationLevel) = (-1, isCommitted ? 1 : 0)
-            request.topics = Dictionary(grouping: places, by: \.topic).map { name, places in
-                var topic = ListOffsetsRequest.ListOffsetsTopic()
-                topic.name = name
-                topic.partitions = places.map { place in
-                    var partition = ListOffsetsRequest.ListOffsetsPartition()
-                    (partition.partitionIndex, partition.timestamp) = (place.partition, timestamp)
-                    partition.timeOfOffset = timeOf[place] ?? -1
-                    return partition
-                }
-                return topic
-            }
-            return request
-        }
-        let responses =
-            isRequired
-            ? try call.kafka.callAllWithRetries(requests, timeoutMs: Self.leaderTimeoutMs)
-            : try requests.map { call.kafka.send($0, timeoutMs: KafkaSession.detailTimeoutMs) }.compactMap {
-                try $0.responseInTime()
-            }
-        var found: Offsets = [:]
-        for topic in responses.flatMap(\.topics) {
-            for partition in topic.partitions where partition.errorCode == 0 {
-                found[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = partition
-            }
-        }
-        return found
+        try OffsetOperations(call.admin).list(
+            places, at: timestamp, readsCommitted: isCommitted, timeOf: timeOf, retries: isRequired,
+            withinMs: isRequired ? Self.leaderTimeoutMs : KafkaSession.detailTimeoutMs
+        ).compactMapValues { try? $0.get() }
     }
 
-    /// The offsets of each partition, with its start as the requested one.
     /// - Throws: unless every leader responds.
-    func locateStarts(of places: [TopicPartition]) throws -> [LocatedOffset] {
-        let starts = try offsets(of: places, at: Self.earliest, isRequired: true)
-        let ends = try offsets(of: places, at: Self.latest, isRequired: true)
-        return try places.map { place in
-            guard let start = starts[place]?.offset, let end = ends[place]?.offset else {
-                throw APIError(.leaderNotAvailable, about: "partition \(place)")
-            }
-            return (place, start, end, start)
+    func locate(_ position: LogPosition, in places: [TopicPartition]) throws -> [LocatedOffset] {
+        do {
+            return try OffsetOperations(call.admin).locate(
+                position, in: places, withinMs: Self.leaderTimeoutMs)
+        } catch let error as PartitionError {
+            throw APIError(.leaderNotAvailable, about: "partition \(error.place)")
         }
     }
 

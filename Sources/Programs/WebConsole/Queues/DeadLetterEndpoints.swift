@@ -1,6 +1,8 @@
 import Admin
 import Client
 import ClientRuntime
+import HTTPServing
+import JSONValues
 import Loops
 import Messages
 import Metadata

@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import JSONValues
 import Records
 import Vocabulary
 

@@ -1,5 +1,6 @@
 import Admin
 import ClientRuntime
+import JSONValues
 import Loops
 import Messages
 import Metadata
@@ -52,13 +53,13 @@ struct QueueReset {
                 }
             }
         }
-        return try queries.locateStarts(of: wanted.keys.sorted()).map {
+        return try queries.locate(.earliest, in: wanted.keys.sorted()).map {
             ($0.place, $0.start, $0.end, wanted[$0.place] ?? $0.start)
         }
     }
 
     private func alter(_ offsets: [(TopicPartition, Int64)]) throws {
-        let response = try call.kafka.callWithRetries(
+        let response = try call.admin.call(
             AdminRequests.alterShareGroupOffsets(of: queue.group.name, to: offsets))
         try APIError.check(response.errorCode, response.errorMessage, about: subject)
         for topic in response.responses {

@@ -1,6 +1,7 @@
 import Admin
 import Client
 import ClientRuntime
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -21,7 +22,7 @@ struct QueueViews {
         if mayHaveQueues {
             var request = ListGroupsRequest()
             request.typesFilter = ["share"]
-            let response = try call.kafka.callWithRetries(request)
+            let response = try call.admin.call(request)
             try APIError.check(response.errorCode, about: "groups")
             listed = response.groups
         }
@@ -63,7 +64,7 @@ struct QueueViews {
         let described = ids.filter { (try? groups[$0.exact]?.get()) != nil }
         let offsets =
             described.isEmpty
-            ? [] : try call.kafka.callWithRetries(QueuePartition.request(for: described)).groups
+            ? [] : try call.admin.call(QueuePartition.request(for: described)).groups
         let byID = Dictionary(offsets.map { ($0.groupId.exact, $0) }) { first, _ in first }
         return groups.mapValues { result in
             result.flatMap { group in

@@ -2,6 +2,7 @@ import Admin
 import Client
 import ClientRuntime
 import Glibc
+import JSONValues
 import Messages
 import Metadata
 import Platform
@@ -35,7 +36,7 @@ final class RedriveSession: RedriveCluster {
 
     func locateLetters() throws -> [LocatedOffset] {
         defer { stopsAt = SystemClock.instant().adding(milliseconds: Self.runMs) }
-        return try PartitionQueries(call).locateStarts(of: try topic(source).places)
+        return try PartitionQueries(call).locate(.earliest, in: try topic(source).places)
     }
 
     func page(of place: TopicPartition, from offset: Int64) throws -> RecordPage? {
@@ -129,18 +130,12 @@ final class RedriveSession: RedriveCluster {
     )
         throws -> ErrorCode
     {
-        var partition = OffsetCommitRequest.OffsetCommitRequestPartition()
-        (partition.partitionIndex, partition.committedOffset) = (place.partition, offset)
-        var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
-        (topic.name, topic.partitions) = (place.topic, [partition])
-        var request = OffsetCommitRequest()
-        (request.groupId, request.topics) = (group, [topic])
-        if let member { (request.memberId, request.generationIdOrMemberEpoch) = member }
-        return try retrying {
-            let result = try call.kafka.call(request).topics.first?.partitions.first
-            let code = result?.errorCode ?? ErrorCode.unknownServerError.rawValue
-            try Self.checkAvailable(code, group)
-            return .of(code)
+        try retrying {
+            let code =
+                try GroupOperations(call.admin).commit([place: offset], for: group, member: member).first?
+                .error ?? .unknownServerError
+            try Self.checkAvailable(code.rawValue, group)
+            return code
         }
     }
 

@@ -1,5 +1,6 @@
 import Client
 import ClientRuntime
+import JSONValues
 import Platform
 import Records
 import Vocabulary

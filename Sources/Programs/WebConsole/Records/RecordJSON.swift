@@ -1,5 +1,6 @@
 import Client
 import ClientRuntime
+import JSONValues
 import Records
 import Vocabulary
 

@@ -2,6 +2,8 @@ import Client
 import ClientRuntime
 import Cryptography
 import Glibc
+import HTTPServing
+import JSONValues
 import Messages
 import Metadata
 import Records

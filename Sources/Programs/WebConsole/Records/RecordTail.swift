@@ -1,6 +1,8 @@
 import Client
 import ClientRuntime
 import Glibc
+import HTTPServing
+import JSONValues
 import Platform
 import Records
 import Server
@@ -154,7 +156,7 @@ struct RecordTail {
         let id = source.cursor(
             of: positions, hint: positions.count < source.partitions.count ? fallback : nil)
         events += "\(name.map { "event: \($0)\n" } ?? "")id: \(id)\ndata: ".utf8
-        events += JSONCodec.encode(data)
+        events += JSON.encode(data)
         events += "\n\n".utf8
     }
 

@@ -1,4 +1,6 @@
 import ClientRuntime
+import HTTPServing
+import JSONValues
 import Loops
 import Metadata
 import Partitions
@@ -16,6 +18,7 @@ struct APICall {
     let kafka: KafkaSession
     let index: ClusterIndex
 
+    var admin: ConsoleConnection { ConsoleConnection(kafka, host) }
     var image: ClusterImage { host.broker.topology.current().image }
 
     /// The wall clock, corrected if the other nodes outvote it.
@@ -87,7 +90,7 @@ extension HTTPServer.Answer {
     static func json(_ value: JSON, status: Int = 200) -> HTTPServer.Answer {
         HTTPServer.Answer(
             status: status, contentType: "application/json",
-            bytes: JSONCodec.encode(value) + [UInt8(ascii: "\n")])
+            bytes: JSON.encode(value) + [UInt8(ascii: "\n")])
     }
 
     static var done: HTTPServer.Answer { HTTPServer.Answer(status: 204, contentType: "", bytes: []) }

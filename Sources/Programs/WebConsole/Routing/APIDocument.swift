@@ -1,5 +1,6 @@
 import CAssets
 import ClientRuntime
+import JSONValues
 import Vocabulary
 
 /// The OpenAPI document, which also drives routing and validation, so that the server cannot differ from it.

@@ -1,5 +1,7 @@
 import Client
 import ClientRuntime
+import HTTPServing
+import JSONValues
 import Server
 import Vocabulary
 

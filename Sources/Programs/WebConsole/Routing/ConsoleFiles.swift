@@ -1,6 +1,8 @@
 import CAssets
 import Cryptography
+import HTTPServing
 import Server
+import Vocabulary
 
 /// Serves the console's embedded files.
 enum ConsoleFiles {

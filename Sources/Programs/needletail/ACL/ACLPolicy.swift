@@ -1,4 +1,5 @@
 import ClientRuntime
+import CommandSupport
 import Loops
 import Metadata
 import Vocabulary

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Authentication
 import ClientRuntime
+import CommandSupport
 import Glibc
 import TLS
 import Vocabulary

@@ -1,7 +1,9 @@
 import ArgumentParser
 import Authentication
 import ClientRuntime
+import CommandSupport
 import Glibc
+import JSONValues
 import TLS
 import Vocabulary
 

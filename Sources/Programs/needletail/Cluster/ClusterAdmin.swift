@@ -1,6 +1,7 @@
 import ArgumentParser
 import Authentication
 import Client
+import CommandSupport
 
 /// Where a broker's HTTP is, for wishes that Kafka's protocol has no words for.
 struct HTTPOptions: ParsableArguments {

@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Vocabulary
 
@@ -51,7 +52,7 @@ struct QuorumView {
         while now() < limit {
             let result = try session.callEach(AdminRequests.describeQuorum(), to: [.any], withinMs: (limit - now()) / 1_000_000)[0]
             if case .failure(.timedOut) = result { break }
-            let response = try asking { try result.get() }
+            let response = try result.get()
             if !ErrorCode.of(response.errorCode).isRetriable {
                 try self.init(response)
                 return
@@ -77,19 +78,5 @@ struct QuorumView {
     func endpoint(of id: Int32) -> String? {
         let listener = nodes.first { $0.nodeId == id }?.listeners.first { $0.port > 0 }
         return listener.map { Endpoint(host: $0.host, port: Int32($0.port)).description }
-    }
-}
-
-/// `host:port`, as in `--endpoint`.
-struct HostAndPort: ExpressibleByArgument {
-    let host: String
-    let port: UInt16
-
-    init?(argument: String) {
-        guard let colon = argument.lastIndex(of: ":"), let port = UInt16(argument[argument.index(after: colon)...]), port > 0
-        else { return nil }
-        self.port = port
-        host = String(argument[..<colon].drop { $0 == "[" }.prefix { $0 != "]" })
-        if host.isEmpty { return nil }
     }
 }

@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Metadata
 import Vocabulary
@@ -23,11 +24,11 @@ struct ClusterCordon: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
+        let brokers = try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any).brokers
         guard brokers.contains(where: { $0.brokerId == id }) else {
             throw Failure.unavailable("broker \(id) is not registered; run 'needletail cluster brokers --fenced' to list the brokers")
         }
-        try session.cordon(id, undo: undo)
+        try MoveOperations(session).cordon(id, !undo)
         print("broker \(id) is \(undo ? "no longer cordoned" : "cordoned")")
     }
 }
@@ -66,7 +67,7 @@ struct ClusterDrain: ParsableCommand {
         }
         if moves.dryRun { return try MoveRun(session, cluster, moves, connection).carryOut(plan.moves) }
         // One that is away gets nothing new as it is.
-        if broker?.isFenced == false { try session.cordon(id, undo: false) }
+        if broker?.isFenced == false { try MoveOperations(session).cordon(id) }
         let run = MoveRun(session, cluster, moves, connection)
         try run.carryOut(plan.moves)
         // What an earlier run began, and what was made there before it was cordoned.
@@ -124,10 +125,10 @@ struct ClusterUnregister: ParsableCommand {
         // The server checks too, and it alone knows of controller-only nodes.
         let brokers = session.usesControllers ? [] : try session.describeNodes().brokers
         if brokers.contains(where: { $0.brokerId == id && !$0.isFenced }) { throw Failure.failed("broker \(id) is still running; stop it first") }
-        let view = try asking { try session.refresh(topics: nil) }
+        let view = try session.refresh(topics: nil)
         var request = UnregisterBrokerRequest()
         request.brokerId = id
-        let response = try asking { try session.call(request, to: .any) }
+        let response = try session.call(request, to: .any)
         let code = ErrorCode.of(response.errorCode)
         guard code == .none || code == .brokerIdNotRegistered && voter != nil else {
             throw Failure.failed("broker \(id): \(brokerProblem(code, response.errorMessage))")
@@ -175,22 +176,6 @@ struct MoveOptions: ParsableArguments {
     }
 }
 
-extension AdminSession {
-    func cordon(_ id: Int32, undo: Bool) throws {
-        let name = "cordoned.log.dirs"
-        let request = AdminRequests.alterBrokerConfigs(id, set: undo ? [] : [(name, "*")], delete: undo ? [name] : [])
-        try succeed(request, at: .broker(BrokerID(id)))
-    }
-
-    /// - Parameter target: a broker's own configuration is changed through that broker.
-    func succeed(_ request: IncrementalAlterConfigsRequest, at target: Cluster.Target = .controller) throws {
-        let response = try asking { try call(request, to: target) }
-        for result in response.responses where result.errorCode != 0 {
-            throw Failure.failed("\(result.resourceName): \(brokerProblem(.of(result.errorCode), result.errorMessage))")
-        }
-    }
-}
-
 /// Who is in the cluster, and what lies where.
 struct ClusterSurvey {
     let brokers: [DescribeClusterResponse.DescribeClusterBroker]
@@ -200,16 +185,16 @@ struct ClusterSurvey {
     private let cordoned: Set<Int32>
 
     init(_ session: AdminSession) throws {
-        let view = try asking { try session.refresh(topics: nil) }
-        brokers = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers
+        let view = try session.refresh(topics: nil)
+        var request = DescribeLogDirsRequest()
+        request.topics = nil
+        let directories = try session.callAll(request)
+        brokers = try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any).brokers
         var sizes: [TopicPartition: Int64] = [:]
         var cordoned: Set<Int32> = []
         var tiered: Set<String> = []
-        for broker in brokers where !broker.isFenced {
-            var request = DescribeLogDirsRequest()
-            request.topics = nil
-            let answer = try asking { try session.call(request, to: .broker(BrokerID(broker.brokerId))) }
-            if !answer.acceptsReplicas { cordoned.insert(broker.brokerId) }
+        for (id, answer) in directories {
+            if !answer.acceptsReplicas { cordoned.insert(id.value) }
             for topic in answer.results.flatMap(\.topics) {
                 for partition in topic.partitions where !partition.isFutureKey {
                     sizes[TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: 0].raise(to: partition.partitionSize)
@@ -221,7 +206,7 @@ struct ClusterSurvey {
         self.tiered = tiered
         // What is on its way counts as there.
         var leaving: [TopicPartition: [Int32]] = [:]
-        for topic in try asking({ try session.call(AdminRequests.listReassignments()) }).topics {
+        for topic in try MoveOperations(session).ongoing().topics {
             for partition in topic.partitions {
                 leaving[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = partition.removingReplicas
             }

@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -25,14 +27,16 @@ struct ClusterResetBucket: ParsableCommand {
     func run() throws {
         let session = try AdminSession(connection)
         // One broker with a mistyped URL must not decide for all.
-        for id in try asking({ try session.refresh() }).brokers.keys.sorted() {
+        for id in try session.refresh().brokers.keys.sorted() {
             try send(validateOnly: true, to: .broker(id), session)
         }
         if !dryRun {
             guard yes || Confirmation.hasTerminal else {
                 throw ValidationError("This loses records permanently; add --yes.")
             }
-            if !yes { try Confirmation.require("Lose the records that were only in the bucket?") }
+            if !yes {
+                try connection.target().confirm("This gives up the records that were only in the bucket")
+            }
             try send(validateOnly: false, to: .any, session)
         }
         if json { return print(JSON.object([("reset", .bool(!dryRun)), ("dryRun", .bool(dryRun))])) }
@@ -41,10 +45,10 @@ struct ClusterResetBucket: ParsableCommand {
                 ? "no broker finds the old bucket" : "reset the bucket; the leaders upload their local logs")
     }
 
-    private func send(validateOnly: Bool, to target: Cluster.Target, _ session: AdminSession) throws {
+    private func send(validateOnly: Bool, to target: AdminRoute, _ session: AdminSession) throws {
         var request = RestoreClusterRequest()
         (request.resetsBucket, request.validateOnly) = (true, validateOnly)
-        let response = try asking { try session.call(request, to: target) }
+        let response = try session.call(request, to: target)
         guard response.errorCode != 0 else { return }
         throw Failure.failed(
             response.errorMessage

@@ -1,6 +1,9 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -53,12 +56,12 @@ struct ClusterRestore: ParsableCommand {
         var request = RestoreClusterRequest()
         (request.url, request.history) = (from ?? "", history.flatMap { UUID128($0) } ?? .zero)
         (request.validateOnly, request.originalIsGone, request.force) = (dryRun, originalIsGone, force)
-        _ = try asking { try AdminSession(connection).refresh() }
+        _ = try AdminSession(connection).refresh()
         var patient = connection
         if patient.requestTimeout == ConnectionOptions.defaultTimeoutMs {
             patient.requestTimeout = Self.timeoutMs
         }
-        let response = try asking { try AdminSession(patient).call(request, to: .any) }
+        let response = try AdminSession(patient).call(request, to: .any)
         guard response.errorCode == 0 else {
             throw Failure.failed(
                 response.errorMessage

@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -107,7 +109,7 @@ struct ClusterBrokers: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let response = try asking { try session.call(AdminRequests.describeCluster(includeFenced: fenced), to: .any) }
+        let response = try session.call(AdminRequests.describeCluster(includeFenced: fenced), to: .any)
         let cordoned = try cordonStates(of: response.brokers.filter { !$0.isFenced }.map(\.brokerId).sorted(), session)
         let controller = try quorumLeader(session) ?? response.controllerId
         var rows = [["broker", "address", "rack", "state"]]

@@ -1,6 +1,9 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -67,7 +70,7 @@ struct ClusterUpgrade: ParsableCommand {
         request.timeoutMs = Int32(clamping: connection.requestTimeout)
         let limit = now().adding(milliseconds: Self.settleMs)
         repeat {
-            let response = try asking { try session.call(request, to: .any, versionMin: 1) }
+            let response = try session.call(request, to: .any, versionMin: 1)
             switch ErrorCode.of(response.errorCode) {
             case .none: return nil
             case .notController: try session.pause()

@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Server
 import Vocabulary
@@ -80,7 +81,7 @@ struct ClusterAddVoter: ParsableCommand {
     private func add(_ directory: UUID128, _ session: AdminSession) throws -> ClientError? {
         let request = AdminRequests.addVoter(
             id, directory: directory, host: endpoint.host, port: endpoint.port, timeoutMs: Int32(clamping: connection.requestTimeout))
-        let response = try asking { try session.call(request, to: .any) }
+        let response = try session.call(request, to: .any)
         let code = ErrorCode.of(response.errorCode)
         if code == .none { return nil }
         let error = ClientError.broker(code, response.errorMessage)
@@ -127,7 +128,7 @@ extension AdminSession {
     func removeVoter(_ id: Int32, directory: UUID128, mayBeGone: Bool = false, timeoutMs: Int64) throws {
         let limit = now().adding(milliseconds: timeoutMs)
         while true {
-            let response = try asking { try call(AdminRequests.removeVoter(id, directory: directory), to: .any) }
+            let response = try call(AdminRequests.removeVoter(id, directory: directory), to: .any)
             let code = ErrorCode.of(response.errorCode)
             if code == .none || code == .voterNotFound && mayBeGone { return }
             guard code.isRetriable, now() < limit else {

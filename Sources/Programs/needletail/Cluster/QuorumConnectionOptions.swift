@@ -1,6 +1,7 @@
 import Admin
 import ArgumentParser
 import Client
+import CommandSupport
 import Messages
 
 /// For the commands that work through a broker or through a controller listener (KIP-919).
@@ -40,6 +41,6 @@ extension AdminSession {
     func describeNodes() throws -> DescribeClusterResponse {
         var request = AdminRequests.describeCluster(includeFenced: !usesControllers)
         if usesControllers { request.endpointType = 2 }
-        return try asking { try call(request, to: .any) }
+        return try call(request, to: .any)
     }
 }

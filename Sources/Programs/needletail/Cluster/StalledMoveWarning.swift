@@ -1,5 +1,6 @@
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Vocabulary
 
@@ -14,7 +15,7 @@ struct StalledMoveWarning {
     mutating func check(_ reassignments: ListPartitionReassignmentsResponse, _ session: AdminSession) throws {
         guard !reassignments.topics.isEmpty, now() >= nextCheck else { return }
         nextCheck = now().adding(milliseconds: Self.intervalMs)
-        let view = try asking { try session.refresh(topics: reassignments.topics.map(\.name)) }
+        let view = try session.refresh(topics: reassignments.topics.map(\.name))
         let moving = reassignments.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partitionIndex) }
         }

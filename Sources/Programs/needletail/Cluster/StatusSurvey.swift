@@ -1,5 +1,6 @@
 import Admin
 import Client
+import CommandSupport
 import Messages
 import Metadata
 import Vocabulary
@@ -28,7 +29,7 @@ struct StatusSurvey {
             try session.requireStartedBroker()
         }
         let health = try Self.readHealth(session)
-        let view = try asking { try session.refresh(topics: nil) }
+        let view = try session.refresh(topics: nil)
         for (name, topic) in view.sortedTopics { facts.topics[name] = topic }
         let versions = try VersionSurvey(session)
         describedController = versions.cluster.controllerId
@@ -93,7 +94,7 @@ struct StatusSurvey {
         for index in request.resources.indices {
             request.resources[index].configurationKeys = ["min.insync.replicas"]
         }
-        for result in try asking({ try session.call(request, to: .any) }).results {
+        for result in try session.call(request, to: .any).results {
             facts.minInSync[result.resourceName] = result.configs.first?.value.flatMap { Int($0) }
         }
     }

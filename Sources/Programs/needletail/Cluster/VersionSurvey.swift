@@ -1,5 +1,6 @@
 import Admin
 import Client
+import CommandSupport
 import Messages
 import Metadata
 import Vocabulary
@@ -24,7 +25,7 @@ struct VersionSurvey {
         cluster = try session.describeNodes()
         var request = ApiVersionsRequest()
         (request.clientSoftwareName, request.clientSoftwareVersion) = ("needletail", "1")
-        var levels = [Self.level(in: try asking { try session.call(request, to: .any) })]
+        var levels = [Self.level(in: try session.call(request, to: .any))]
         let running = cluster.brokers.filter { !$0.isFenced }.map(\.brokerId)
         let results = try session.callEach(
             request, to: running.map { .broker(BrokerID($0)) }, withinMs: Self.responseMs)

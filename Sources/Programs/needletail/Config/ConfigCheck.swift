@@ -1,5 +1,7 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Server
 
 struct ConfigCheck: ParsableCommand {
@@ -34,6 +36,7 @@ struct ConfigCheck: ParsableCommand {
         var report = ConfigReport(properties, formatsAtStart: source.env)
         var storedSource: String?
         if connection.bootstrap != nil || connection.config.commandConfig != nil
+            || !connection.config.overrides.isEmpty
             || connection.config.profile != nil
         {
             report.compare(with: try ConfigSession(connection).storedConfigs(of: report.nodeID))

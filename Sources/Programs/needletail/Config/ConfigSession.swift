@@ -1,6 +1,8 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Metadata
 import Server
@@ -31,7 +33,7 @@ struct ConfigSession {
         var request = DescribeConfigsRequest()
         request.resources = [resource]
         request.includeSynonyms = true
-        let response = try asking { try session.call(request, to: try destination(of: target)) }
+        let response = try session.call(request, to: try destination(of: target))
         for result in response.results {
             try check(result.errorCode, result.errorMessage, target, operation: "describe-configs")
         }
@@ -54,7 +56,7 @@ struct ConfigSession {
         var request = IncrementalAlterConfigsRequest()
         request.resources = [resource]
         request.validateOnly = validatesOnly
-        let response = try asking { try session.call(request, to: try destination(of: target)) }
+        let response = try session.call(request, to: try destination(of: target))
         for result in response.responses {
             let hint =
                 result.errorCode == ErrorCode.invalidRequest.rawValue
@@ -90,7 +92,7 @@ struct ConfigSession {
             ofCluster: ofCluster)
     }
 
-    private func destination(of target: ConfigTarget) throws -> Cluster.Target {
+    private func destination(of target: ConfigTarget) throws -> AdminRoute {
         guard let id = target.brokerID else { return .controller }
         let running = try session.refresh().brokers.keys.map(\.value).sorted()
         guard running.contains(id) else {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import Server
 
 /// Where a broker's configuration comes from.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 import Server
 
 /// `needletail dev`: a broker, or a cluster of some, to play and develop with, with nothing to configure.

@@ -1,5 +1,6 @@
 import Authentication
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
 /// The client properties of a secured development cluster, and the instructions for using them.

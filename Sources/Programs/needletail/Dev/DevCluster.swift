@@ -1,6 +1,7 @@
 import ArgumentParser
 import CLinux
 import ClientRuntime
+import CommandSupport
 import Glibc
 import Host
 import Logging

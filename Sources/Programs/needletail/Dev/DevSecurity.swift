@@ -1,5 +1,6 @@
 import Authentication
 import ClientRuntime
+import CommandSupport
 import Glibc
 import Server
 import TLS

@@ -1,5 +1,8 @@
+import Admin
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Vocabulary
 
 /// `needletail group`: who reads what together, how far, and how far behind.
@@ -64,7 +67,7 @@ struct GroupDelete: ParsableCommand {
         var failed = false
         for name in names {
             let unfinished = try QueueSession.unfinishedTasks(of: name, session)
-            let error = try session.delete(name)
+            let error = try session.operations.delete(name)
             if error == .none {
                 print("deleted \(name)")
                 if let unfinished {

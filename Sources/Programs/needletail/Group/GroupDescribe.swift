@@ -1,6 +1,8 @@
 import Admin
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Vocabulary
 
 struct GroupDescribe: ParsableCommand {
@@ -54,7 +56,7 @@ struct GroupDescribe: ParsableCommand {
         if history {
             print("  rebalances:")
             for rebalance in group.rebalances.reversed() {
-                print("    \(PartitionLag.text(ofAge: max(0, wallClock().milliseconds - rebalance.time))) ago, epoch \(rebalance.epoch): \(rebalance.cause)")
+                print("    \(ageText(max(0, wallClock().milliseconds - rebalance.time))) ago, epoch \(rebalance.epoch): \(rebalance.cause)")
             }
             if group.rebalances.isEmpty { print("    none recorded by the current coordinator") }
         }

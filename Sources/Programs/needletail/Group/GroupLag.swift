@@ -2,7 +2,9 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Glibc
+import JSONValues
 import Messages
 import Records
 import Vocabulary
@@ -17,7 +19,7 @@ struct PartitionLag {
     /// When the next record that it has not read was written.
     let nextRecord: Timestamp?
 
-    var records: Int64? { end.map { max(0, $0 - max(0, committed ?? start ?? 0)) } }
+    var records: Int64? { end.map { OffsetOperations.lag(committed: committed, start: start ?? 0, end: $0) } }
     var age: Int64? { nextRecord.map { max(0, wallClock().milliseconds - max(0, $0.milliseconds)) } }
 }
 
@@ -77,7 +79,7 @@ struct GroupLag: ParsableCommand {
             for (topic, lags) in Dictionary(grouping: lags, by: \.place.topic).sorted(by: { $0.key < $1.key }) {
                 let known = lags.compactMap(\.records)
                 let total = known.reduce(Int64(0)) { $0 + $1 }
-                rows.append([group, topic, known.isEmpty ? "-" : "\(total)", PartitionLag.text(ofAge: lags.compactMap(\.age).max())])
+                rows.append([group, topic, known.isEmpty ? "-" : "\(total)", ageText(lags.compactMap(\.age).max())])
             }
         }
         if rows.count == 1 { return complain("no assigned partitions or committed offsets found") }
@@ -87,23 +89,12 @@ struct GroupLag: ParsableCommand {
 
 extension PartitionLag {
     /// Committed, end, lag, age.
-    var cells: [String] { [committed.map(String.init) ?? "-", end.map(String.init) ?? "-", records.map(String.init) ?? "-", Self.text(ofAge: age)] }
+    var cells: [String] { [committed.map(String.init) ?? "-", end.map(String.init) ?? "-", records.map(String.init) ?? "-", ageText(age)] }
 
     static func warnOfDeletedRecords(_ lags: [PartitionLag], group: String) {
         for lag in lags {
             guard let committed = lag.committed, let start = lag.start, committed < start else { continue }
             complain("warning: \(lag.place): offsets \(committed) to \(start - 1) were deleted before group \(group) committed them")
-        }
-    }
-
-    static func text(ofAge age: Int64?) -> String {
-        guard let age else { return "-" }
-        switch age {
-        case ..<1000: return "\(age) ms"
-        case ..<60_000: return "\(age / 1000) s"
-        case ..<3_600_000: return "\(age / 60_000) min"
-        case ..<172_800_000: return "\(age / 3_600_000) h"
-        default: return "\(age / 86_400_000) d"
         }
     }
 
@@ -121,46 +112,19 @@ extension GroupSession {
     func lag(of committed: [TopicPartition: Int64], topics: Set<ExactText> = []) throws -> [PartitionLag] {
         let topics = topics.union(committed.keys.map(\.topic.exact))
         if topics.isEmpty { return [] }
-        let view = try asking { try session.refresh(topics: topics.sorted().map(\.text)) }
-        let there = topics.flatMap { name in (view.topics[name]?.partitions ?? []).indices.map { TopicPartition(topic: name.text, partition: Int32($0)) } }
+        let view = try session.refresh(topics: topics.sorted().map(\.text))
+        let there = topics.flatMap { view.partitions(of: $0.text) }
         let places = Set(there).union(committed.keys).sorted()
-        let ends = try offsets(of: Dictionary(uniqueKeysWithValues: places.map { ($0, -1) }))
-        let starts = try offsets(of: Dictionary(uniqueKeysWithValues: places.map { ($0, -2) }))
+        let ends = try OffsetLookup(session).offsets(at: -1, places).compactMapValues { try? $0.get() }
+        let starts = try OffsetLookup(session).offsets(at: -2, places).compactMapValues { try? $0.get() }
         let unread = committed.merging(starts) { max($0, $1) }.filter { place, offset in ends[place].map { $0 > offset } ?? false }
         let times = try times(of: unread)
         return places.map { PartitionLag(place: $0, committed: committed[$0], start: starts[$0], end: ends[$0], nextRecord: times[$0]) }
     }
 
     private func byLeader(_ places: some Sequence<TopicPartition>) throws -> [BrokerID: [TopicPartition]] {
-        let view = try asking { try session.refresh(topics: Set(places.map(\.topic)).sorted()) }
+        let view = try session.refresh(topics: Set(places.map(\.topic)).sorted())
         return Dictionary(grouping: places) { view[$0]?.leader ?? .none }.filter { $0.key != .none }.mapValues { $0.sorted() }
-    }
-
-    /// - Parameter wanted: times, or -1 for the end and -2 for the beginning. A partition whose leader does not answer has no entry.
-    func offsets(of wanted: [TopicPartition: Int64]) throws -> [TopicPartition: Int64] {
-        if wanted.isEmpty { return [:] }
-        var found: [TopicPartition: Int64] = [:]
-        for (leader, places) in try byLeader(wanted.keys).sorted(by: { $0.key < $1.key }) {
-            var request = ListOffsetsRequest()
-            request.replicaId = -1
-            request.topics = Dictionary(grouping: places, by: \.topic).sorted { $0.key < $1.key }.map { name, places in
-                var topic = ListOffsetsRequest.ListOffsetsTopic()
-                topic.name = name
-                topic.partitions = places.map { place in
-                    var part = ListOffsetsRequest.ListOffsetsPartition()
-                    (part.partitionIndex, part.timestamp) = (place.partition, wanted[place]!)
-                    return part
-                }
-                return topic
-            }
-            guard let response = session.callIfReachable(request, to: .broker(leader), versionMax: 7) else { continue }
-            for topic in response.topics {
-                for part in topic.partitions where part.errorCode == 0 {
-                    found[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = part.offset
-                }
-            }
-        }
-        return found
     }
 
     /// When the records at these offsets, or the next ones there are, were written.

@@ -1,6 +1,9 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Vocabulary
 
 struct GroupReset: ParsableCommand {
@@ -94,7 +97,7 @@ struct GroupReset: ParsableCommand {
     }
 
     private func commit(_ wanted: [TopicPartition: Int64], over committed: [TopicPartition: Int64], _ groups: GroupSession) throws {
-        let results = try groups.commit(wanted, for: name)
+        let results = try groups.operations.commit(wanted, for: name)
         // Also when only some partitions were reset.
         let changed = Set(results.filter { $0.1 == .none }.map(\.0))
         let former = committed.filter { changed.contains($0.key) && wanted[$0.key] != $0.value }
@@ -106,15 +109,14 @@ struct GroupReset: ParsableCommand {
             complain("warning: no undo for partitions that had no committed offset: \(abbreviated(added))")
         }
         for (place, error) in results where error != .none {
-            let isInUse = error == .unknownMemberId || error == .illegalGeneration
-            throw Failure.failed(isInUse ? groupProblem(name, .nonEmptyGroup, nil) : "\(place): \(brokerProblem(error, nil))")
+            throw Failure.failed(error == .nonEmptyGroup ? groupProblem(name, .nonEmptyGroup, nil) : "\(place): \(brokerProblem(error, nil))")
         }
     }
 
     /// The offsets of a deleted topic may outlive it for a while.
     private func topics(with committed: [TopicPartition: Int64], _ session: AdminSession) throws -> [String] {
         let names = Set(committed.keys.map(\.topic)).sorted()
-        let view = try asking { try session.refresh(topics: names) }
+        let view = try session.refresh(topics: names)
         return names.filter { view.topics[$0]?.error != .unknownTopicOrPartition }
     }
 }

@@ -1,4 +1,5 @@
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
 /// A group's offsets in the CSV format of `kafka-consumer-groups.sh --export` and `--from-file`.

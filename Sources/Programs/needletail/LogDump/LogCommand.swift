@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
 import Glibc
 
 /// `needletail log`: commands for the files of a log directory.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandSupport
 
 struct LogDismiss: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(

@@ -1,7 +1,9 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import CommitLog
+import JSONValues
 import Metadata
 import Vocabulary
 

@@ -1,4 +1,5 @@
 import ClientRuntime
+import CommandSupport
 import CommitLog
 import Glibc
 import Host

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Records
 import Vocabulary
 

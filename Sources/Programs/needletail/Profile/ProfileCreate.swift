@@ -1,5 +1,6 @@
 import ArgumentParser
 import Authentication
+import CommandSupport
 import Glibc
 import Server
 

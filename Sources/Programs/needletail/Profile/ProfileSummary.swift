@@ -1,5 +1,7 @@
 import Authentication
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Server
 
 /// What may be shown of a profile. It opens no file that the profile names, so a missing certificate hides nothing.

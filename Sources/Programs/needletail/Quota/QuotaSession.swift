@@ -1,6 +1,9 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -87,7 +90,7 @@ struct QuotaSession {
             component.match = name
             return component
         }
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         try requireSuccess(
             response.errorCode, response.errorMessage, needs: "describe-configs on the cluster")
         let entries = (response.entries ?? []).map { entry in
@@ -122,7 +125,7 @@ struct QuotaSession {
         }
         var request = AlterClientQuotasRequest()
         request.entries = [entry]
-        for result in try asking({ try session.call(request) }).entries {
+        for result in try session.call(request).entries {
             try requireSuccess(result.errorCode, result.errorMessage, needs: "alter-configs on the cluster")
         }
     }

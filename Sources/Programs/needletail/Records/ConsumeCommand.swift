@@ -1,6 +1,8 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
 /// `needletail consume`: records to standard output.
@@ -26,13 +28,13 @@ struct ConsumeCommand: ParsableCommand {
             Examples:
               needletail consume orders
               needletail consume orders --from end --follow
-              needletail consume orders --from ago:1h
+              needletail consume orders payments --from ago:2h --until ago:1h
               needletail consume tasks --group workers --follow
               needletail consume orders --partition 0 --from 1000 --count 10 --format json
               needletail consume orders --timestamp 1767225600000 --format '%p/%o %k: %v\\n'
             """)
 
-    @Argument(help: "The topic.") var topic: String
+    @Argument(help: ArgumentHelp("One or more topics.", valueName: "topic")) var topics: [String]
     @OptionGroup var connection: ConnectionOptions
     @Option(
         parsing: .unconditional, help: """
@@ -43,6 +45,10 @@ struct ConsumeCommand: ParsableCommand {
     var from: From?
     @Option(help: ArgumentHelp("Start at this Unix time in milliseconds, or ISO 8601 time.", valueName: "time"), transform: PastTime.parse)
     var timestamp: Int64?
+    @Option(
+        help: ArgumentHelp("Stop each partition before this offset, or before its first record of this time or later.", valueName: "position"),
+        transform: LogPosition.init(argument:))
+    var until: LogPosition?
     @Option(name: .shortAndLong, help: "Read only this partition. May be repeated.") var partition: [Int32] = []
     @Option(name: .shortAndLong, help: ArgumentHelp("Join this consumer group.", valueName: "name")) var group: String?
     @Flag(name: [.customShort("F"), .long], help: "Wait for new records until interrupted.")
@@ -77,6 +83,7 @@ struct ConsumeCommand: ParsableCommand {
             throw ValidationError("--from and --timestamp cannot be used together.")
         }
         if group != nil, !partition.isEmpty { throw ValidationError("--group and --partition cannot be used together.") }
+        if follow, until != nil { throw ValidationError("--until and --follow cannot be used together.") }
         if group == "" { throw ValidationError("--group must not be empty.") }
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
     }
@@ -90,15 +97,20 @@ struct ConsumeCommand: ParsableCommand {
         if follow { cluster.metadataAgeMaxMs = 2000 }
         let loop = ConsumeLoop(
             ConsumerClient(cluster: cluster, consumer: settings), tls: try connection.config.load().kafkaTLS,
-            topic: topic, format: format, countMax: count)
-        let places = try loop.places(partition)
+            topics: Set(topics).sorted(), format: format, countMax: count)
+        let places = try loop.topics.flatMap { try loop.places(partition, of: $0) }
+        if let until {
+            let session = try AdminSession(connection)
+            try session.refresh(topics: loop.topics)
+            for log in try OffsetOperations(session).locate(until, in: places) { loop.limits[log.place] = Offset(log.offset) }
+        }
         if let group {
-            let membership = try GroupMembership(group, topic: topic, connection)
-            try GroupConsumption(loop, membership, from: start, follows: follow, timeoutMs: connection.requestTimeout).run()
+            let groups = try GroupSession(connection, clientID: "needletail-consume")
+            try GroupConsumption(loop, group: group, groups, from: start, follows: follow, timeoutMs: connection.requestTimeout).run()
         } else {
             try DirectConsumption(loop, partitions: partition, from: start, follows: follow).run(places)
         }
-        if verbose { complain("\(loop.printed) records from \(topic)") }
+        if verbose { complain("\(loop.printed) records from \(loop.topics.joined(separator: ", "))") }
     }
 
     private var start: ReadStart {

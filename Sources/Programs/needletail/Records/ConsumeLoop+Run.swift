@@ -1,14 +1,15 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Records
 import Vocabulary
 
 /// Set-up and error reporting for `consume`.
 extension ConsumeLoop {
     /// The partitions to read: those wanted, or all. Waits for the topic to be known.
-    func places(_ wanted: [Int32]) throws -> [TopicPartition] {
-        driver.with(0) { client, _ in client.follow([topic]) }
+    func places(_ wanted: [Int32], of topic: String) throws -> [TopicPartition] {
+        driver.with(0) { client, _ in client.follow(topics) }
         let limit = now().adding(milliseconds: driver.machines[0].cluster.settings.requestTimeoutMs)
         var unknowns = 0
         var age = 0
@@ -17,11 +18,13 @@ extension ConsumeLoop {
             if cluster.viewAge != age, let known = cluster.view.topics[topic] {
                 age = cluster.viewAge
                 if known.error == .none, !known.partitions.isEmpty {
-                    return try select(wanted, known.partitions.count)
+                    return try select(wanted, of: topic)
                 }
                 unknowns += 1
                 // A topic just created may not be known everywhere yet; one that is unknown thrice is not there.
-                if unknowns >= 3 || !known.error.isRetriable { throw missing(known.error) }
+                if unknowns >= 3 || !known.error.isRetriable {
+                    throw Failure.failed(topicProblem(topic, known.error, nil))
+                }
             }
             try driver.requireAccess(cluster)
             if let reason = cluster.unreachable {
@@ -35,11 +38,8 @@ extension ConsumeLoop {
         }
     }
 
-    private func missing(_ error: ErrorCode) -> ExitCode {
-        Failure.failed(topicProblem(topic, error, nil))
-    }
-
-    func select(_ wanted: [Int32], _ partitions: Int) throws -> [TopicPartition] {
+    func select(_ wanted: [Int32], of topic: String) throws -> [TopicPartition] {
+        let partitions = view.topics[topic]?.partitions.count ?? 0
         if let bad = wanted.first(where: { $0 < 0 || $0 >= partitions }) {
             throw Failure.failed(
                 "topic \(topic) has no partition \(bad); valid partitions are 0 to \(partitions - 1)")
@@ -49,7 +49,9 @@ extension ConsumeLoop {
     }
 
     func assign(_ place: TopicPartition, from start: ReadStart, until stop: ReadStop) {
-        driver.with(0) { client, _ in client.assign(place, from: start, until: stop) }
+        driver.with(0) { client, _ in
+            client.assign(place, from: start, until: limits[place].map { .atEndOr(before: $0) } ?? stop)
+        }
     }
 
     func turn(until limit: Instant = .distantFuture) throws {
@@ -62,14 +64,14 @@ extension ConsumeLoop {
 
     func finish() throws {
         flush()
-        for (place, error) in failures { complain("error: \(place): \(explain(error))") }
+        for (place, error) in failures { complain("error: \(place): \(explain(error, in: place.topic))") }
         if let problem = output.problem {
             throw Failure.failed("cannot write to standard output: \(problem)")
         }
         if !failures.isEmpty { throw ExitCode.failure }
     }
 
-    private func explain(_ error: ClientError) -> String {
+    private func explain(_ error: ClientError, in topic: String) -> String {
         if case .broker(.offsetOutOfRange, _) = error {
             return
                 "offset out of range; run 'needletail topic describe \(Escape.shellWord(topic))' to see the start and end offsets"

@@ -1,16 +1,17 @@
 import Client
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
-/// Reads a topic without a group.
+/// Reads topics without a group.
 final class DirectConsumption {
     private let loop: ConsumeLoop
     /// Empty for all partitions, including those added while following.
     private let wanted: [Int32]
     private let start: ReadStart
     private let follows: Bool
-    private var watch: TopicWatch
-    private var reading: [TopicPartition] = []
+    private var watch: TopicWatches
+    private var reading: [String: [TopicPartition]] = [:]
 
     private static let turnMs: Int64 = 1000
 
@@ -19,16 +20,15 @@ final class DirectConsumption {
         self.wanted = wanted
         self.start = start
         self.follows = follows
-        watch = TopicWatch(loop, follows: follows)
+        watch = TopicWatches(loop, follows: follows)
     }
 
     func run(_ places: [TopicPartition]) throws {
         assign(places, from: start)
         while !loop.isStopped {
-            if try watch.update(from: loop.view) {
-                for place in reading { loop.unassign(place) }
-                reading = []
-                assign(try loop.select(wanted, partitionCount), from: .beginning)
+            for topic in try watch.update(from: loop.view) {
+                for place in reading.removeValue(forKey: topic) ?? [] { loop.unassign(place) }
+                assign(try loop.select(wanted, of: topic), from: .beginning)
             }
             if follows { assignAddedPartitions() }
             // What came with the end is still to be taken.
@@ -40,26 +40,27 @@ final class DirectConsumption {
         try loop.finish()
     }
 
-    private var partitionCount: Int { loop.view.topics[loop.topic]?.partitions.count ?? 0 }
-
     private func assign(_ places: [TopicPartition], from start: ReadStart) {
         for place in places { loop.assign(place, from: start, until: follows ? .never : .atEnd) }
-        reading += places
+        for place in places { reading[place.topic, default: []].append(place) }
     }
 
     private func assignAddedPartitions() {
-        guard wanted.isEmpty, partitionCount > reading.count, loop.view.topics[loop.topic]?.id == watch.id
-        else { return }
-        assign(
-            (reading.count..<partitionCount).map { TopicPartition(topic: loop.topic, partition: Int32($0)) },
-            from: .beginning)
+        for (name, id) in watch.ids where wanted.isEmpty {
+            guard let topic = loop.view.topics[name], topic.id == id, let count = reading[name]?.count,
+                count < topic.partitions.count
+            else { continue }
+            assign(Array(loop.view.partitions(of: name)[count...]), from: .beginning)
+        }
     }
 
     /// Retention or a truncation may remove the next offset, typically during an outage. An offset from the command
     /// line that never was in range remains an error.
     private func restartOutOfRange() {
         for (place, error) in loop.failures where error == .broker(.offsetOutOfRange, nil) {
-            if case .offset = start, !watch.wasRecreated, loop.positions[place.partition] == nil { continue }
+            if case .offset = start, !watch.wasRecreated(place.topic), loop.positions[place] == nil {
+                continue
+            }
             complain(
                 "warning: \(place): the next offset is no longer in the log; continuing from the log's start")
             loop.unassign(place)

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Records
 import Vocabulary
 
@@ -33,7 +34,7 @@ struct ProduceCommand: ParsableCommand {
     @Option(
         name: [.customShort("H"), .long],
         help: ArgumentHelp("Add a header to every record. May be repeated.", valueName: "name=value"))
-    var header: [ConfigPair] = []
+    var header: [NameAndValue] = []
     @Option(name: .shortAndLong, help: "Send all records to this partition instead of partitioning by key.")
     var partition: Int32?
     @Option(name: .shortAndLong, help: "Wait for all in-sync replicas (all), the leader (1) or no response (0).")
@@ -47,11 +48,6 @@ struct ProduceCommand: ParsableCommand {
     @Option(help: ArgumentHelp("How long to keep trying to deliver a record.", valueName: "ms"))
     var deliveryTimeout: Int64 = 120_000
     @Flag(name: .shortAndLong, help: "Do not print the summary on success.") var quiet = false
-
-    enum Acks: String, ExpressibleByArgument, CaseIterable {
-        case all, one = "1", none = "0"
-        var number: Int16 { [.all: -1, .one: 1, .none: 0][self]! }
-    }
 
     func validate() throws {
         if batchBytes < 100 { throw ValidationError("--batch-bytes must be at least 100.") }
@@ -81,11 +77,4 @@ struct ProduceCommand: ParsableCommand {
         try loop.run(isAcknowledged: acks != .none, quiet: quiet)
         try timestamps?.warnIfExpired(in: topic, connection)
     }
-}
-
-/// A codec's name on the command line.
-enum Compression: String, ExpressibleByArgument, CaseIterable {
-    case none, gzip, snappy, lz4, zstd
-
-    var codec: Codec { Codec(name: rawValue) ?? .none }
 }

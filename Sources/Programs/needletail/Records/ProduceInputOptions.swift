@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
 
 /// How `produce` reads its lines.
 struct ProduceInputOptions: ParsableArguments {

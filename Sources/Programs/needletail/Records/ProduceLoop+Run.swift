@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
 /// Set-up, error reporting and the summary of `produce`.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
 
 extension RecordFormat: ExpressibleByArgument {
     static let valueOnly = RecordFormat(pieces: [.value, .text([10])])

@@ -1,5 +1,6 @@
 import Client
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
 /// Passes on another parser's records, and warns if their own timestamps are beyond the topic's retention. The broker

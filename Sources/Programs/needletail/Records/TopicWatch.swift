@@ -1,10 +1,11 @@
 import Client
 import ClientRuntime
+import CommandSupport
 import Vocabulary
 
 /// Notices when the topic that `consume` reads is deleted or re-created. Only its id tells (KIP-516).
 struct TopicWatch {
-    private let name: String
+    let name: String
     private let follows: Bool
     private(set) var id: TopicID
     /// A broker with stale metadata may still report one of these.
@@ -12,8 +13,8 @@ struct TopicWatch {
     private var isMissing: Bool = false
 
     /// - Parameter follows: whether reading continues with a re-created topic.
-    init(_ loop: ConsumeLoop, follows: Bool) {
-        name = loop.topic
+    init(_ name: String, _ loop: ConsumeLoop, follows: Bool) {
+        self.name = name
         self.follows = follows
         id = loop.view.topics[name]?.id ?? .zero
     }
@@ -41,5 +42,23 @@ struct TopicWatch {
         formerIDs.insert(id)
         id = topic.id
         return true
+    }
+}
+
+/// The same for all topics that `consume` reads.
+struct TopicWatches {
+    private var watches: [TopicWatch]
+
+    init(_ loop: ConsumeLoop, follows: Bool) {
+        watches = loop.topics.map { TopicWatch($0, loop, follows: follows) }
+    }
+
+    var ids: [String: TopicID] { watches.reduce(into: [:]) { $0[$1.name] = $1.id } }
+
+    func wasRecreated(_ topic: String) -> Bool { watches.contains { $0.name == topic && $0.wasRecreated } }
+
+    /// - Returns: the names that belong to a new topic now.
+    mutating func update(from view: ClusterView) throws -> [String] {
+        try watches.indices.compactMap { try watches[$0].update(from: view) ? watches[$0].name : nil }
     }
 }

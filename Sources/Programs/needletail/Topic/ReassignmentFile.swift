@@ -1,5 +1,7 @@
 import Authentication
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Vocabulary
 
 /// Replica assignments in the JSON format of `kafka-reassign-partitions.sh`.
@@ -19,7 +21,7 @@ enum ReassignmentFile {
     /// - Parameter path: `-` for standard input.
     static func read(_ path: String) throws -> [Assignment] {
         guard let bytes = readInput(path) else { throw Failure.failed("cannot read \(path)") }
-        guard let document = JSONValue(parsing: bytes), document["version"]?.number ?? 1 == 1,
+        guard let document = JSON(parsing: bytes), document["version"]?.number ?? 1 == 1,
             let entries = document["partitions"]?.array, !entries.isEmpty
         else {
             throw Failure.failed(#"\#(path) is not UTF-8 JSON of the form {"version":1,"partitions":[...]}"#)
@@ -41,5 +43,5 @@ enum ReassignmentFile {
         }
     }
 
-    private static func integer(_ value: JSONValue) -> Int32? { value.number.flatMap { Int32(exactly: $0) } }
+    private static func integer(_ value: JSON) -> Int32? { value.number.flatMap { Int32(exactly: $0) } }
 }

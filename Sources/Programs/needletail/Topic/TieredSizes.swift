@@ -1,5 +1,7 @@
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 

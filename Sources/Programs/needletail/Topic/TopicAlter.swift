@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Metadata
 import Vocabulary
@@ -33,7 +34,7 @@ struct TopicAlter: ParsableCommand {
         help: ArgumentHelp("Reset a topic config to its default. May be repeated.", valueName: "name"))
     var deleteConfig: [String] = []
     @Option(name: .shortAndLong, help: "The new total number of partitions.") var partitions: Int32?
-    @Option(help: "The new number of replicas per partition.") var replicationFactor: Int16?
+    @Option(name: .shortAndLong, help: "The new number of replicas per partition.") var replicationFactor: Int16?
     @OptionGroup(title: "With --replication-factor") var moves: MoveOptions
 
     func validate() throws {
@@ -55,16 +56,14 @@ struct TopicAlter: ParsableCommand {
             let retention = try RetentionChange(of: name, changes, session)
             let request = AdminRequests.alterTopicConfigs(
                 name, set: config.map { ($0.name, $0.value) }, delete: deleteConfig)
-            let response = try asking { try session.call(request) }
+            let response = try session.call(request)
             for answer in response.responses { try check(answer.errorCode, answer.errorMessage) }
             for pair in config { print("\(name): \(pair.name)=\(pair.value)") }
             retention?.warn()
             if !deleteConfig.isEmpty { try reportDeletions(session) }
         }
         if let partitions {
-            let response = try asking {
-                try session.call(AdminRequests.createPartitions(name, count: partitions))
-            }
+            let response = try session.call(AdminRequests.createPartitions(name, count: partitions))
             for answer in response.results { try check(answer.errorCode, answer.errorMessage) }
             print("\(name): \(count(Int(partitions), "partition"))")
         }
@@ -86,7 +85,7 @@ struct TopicAlter: ParsableCommand {
 
     /// Like Kafka, the broker accepts the deletion of any name, so a typo needs a warning.
     private func reportDeletions(_ session: AdminSession) throws {
-        let response = try asking { try session.call(AdminRequests.describeTopicConfigs([name])) }
+        let response = try session.call(AdminRequests.describeTopicConfigs([name]))
         let known = response.results.flatMap(\.configs).map(\.name)
         for key in deleteConfig {
             if known.isEmpty || known.contains(key) {

@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -19,7 +21,7 @@ struct TopicCreate: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(name: .shortAndLong, help: "Partitions per topic. (default: the broker's num.partitions)")
     var partitions: Int32?
-    @Option(help: "Replicas per partition. (default: the broker's default.replication.factor)")
+    @Option(name: .shortAndLong, help: "Replicas per partition. (default: the broker's default.replication.factor)")
     var replicationFactor: Int16?
     @Option(
         name: .shortAndLong,
@@ -39,7 +41,7 @@ struct TopicCreate: ParsableCommand {
         let request = AdminRequests.createTopics(
             names, partitions: partitions ?? -1, replicationFactor: replicationFactor ?? -1,
             configs: config.map { ($0.name, $0.value) }, validateOnly: validateOnly)
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         var failed = false
         for topic in response.topics {
             let code = ErrorCode.of(topic.errorCode)
@@ -68,16 +70,5 @@ struct TopicCreate: ParsableCommand {
                 topic.numPartitions > 0 ? " with \(count(Int(topic.numPartitions), "partition"))" : ""
             print(isNew ? "created \(topic.name)\(partitions)" : "\(topic.name) already exists")
         }
-    }
-}
-
-/// `1 partition`, `2 partitions`.
-func count(_ number: Int, _ noun: String) -> String { "\(number) \(noun)\(number == 1 ? "" : "s")" }
-
-/// Runs a call whose failure is this program's failure.
-func asking<R>(_ body: () throws -> R) throws -> R {
-    do { return try body() } catch let error as ClientError {
-        if case .unreachable = error { throw Failure.unavailable("\(error); is the broker running?") }
-        throw Failure.failed(error.explained())
     }
 }

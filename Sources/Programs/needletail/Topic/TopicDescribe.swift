@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -27,7 +29,7 @@ struct TopicDescribe: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let view = try asking { try session.refresh(topics: names.isEmpty ? nil : names) }
+        let view = try session.refresh(topics: names.isEmpty ? nil : names)
         let wanted = names.isEmpty ? view.sortedTopics.filter { !$0.topic.isInternal }.map(\.name) : names
         var failed = false
         var known: [String] = []
@@ -42,7 +44,7 @@ struct TopicDescribe: ParsableCommand {
         }
         let offline: Set<TopicPartition> = try OffsetLookup(session).offlineSoleReplicas(of: unavailable ? known : [])
         let shown: [[TopicPartition]] = known.map { shownPartitions(of: $0, view.topics[$0]!, offline: offline) }
-        let (starts, ends) = offsets(session, Array(shown.joined()))
+        let (starts, ends) = try offsets(session, Array(shown.joined()))
         let configs = try configs(session, known)
         let tiered: Set<String> = Set(known.filter { isTiered(configs[$0] ?? []) })
         // Only the leaders that have just responded are asked.
@@ -76,7 +78,7 @@ struct TopicDescribe: ParsableCommand {
 
     private func configs(_ session: AdminSession, _ names: [String]) throws -> [String: [Config]] {
         guard !names.isEmpty else { return [:] }
-        let response = try asking { try session.call(AdminRequests.describeTopicConfigs(names), to: .any) }
+        let response = try session.call(AdminRequests.describeTopicConfigs(names), to: .any)
         var result: [String: [Config]] = [:]
         for answer in response.results {
             if ErrorCode.of(answer.errorCode).isAuthorizationFailure {
@@ -92,9 +94,9 @@ struct TopicDescribe: ParsableCommand {
     /// A partition whose offsets are unavailable has no entries, and there is one warning per cause.
     private func offsets(
         _ session: AdminSession, _ places: [TopicPartition]
-    ) -> (starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]) {
+    ) throws -> (starts: [TopicPartition: Int64], ends: [TopicPartition: Int64]) {
         let lookup = OffsetLookup(session)
-        let (starts, ends) = (lookup.offsets(at: -2, places), lookup.offsets(at: -1, places))
+        let (starts, ends) = try (lookup.offsets(at: -2, places), lookup.offsets(at: -1, places))
         var missing: [String: [TopicPartition]] = [:]
         for place in places {
             if case .failure(let error) = starts[place]!.flatMap({ _ in ends[place]! }) { missing[error.explained(), default: []].append(place) }

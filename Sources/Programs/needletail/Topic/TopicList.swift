@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -20,7 +22,7 @@ struct TopicList: ParsableCommand {
     @Flag(help: "Print one line of JSON per topic.") var json = false
 
     func run() throws {
-        let view = try asking { try AdminSession(connection).refresh(topics: nil) }
+        let view = try AdminSession(connection).refresh(topics: nil)
         for (name, topic) in view.sortedTopics where `internal` || !topic.isInternal
         {
             if json {
@@ -62,7 +64,7 @@ struct TopicDelete: ParsableCommand {
         let session = try force ? AdminSession(connection, requiredClientID: InternalTopic.forceDeleteClientID) : AdminSession(connection)
         let backlogs = try TopicBacklogs(of: names, session).backlogs()
         for backlog in backlogs { complain("warning: deleting \(backlog.topic) deletes \(backlog)") }
-        let response = try asking { try session.call(AdminRequests.deleteTopics(names), versionMax: 5) }
+        let response = try session.call(AdminRequests.deleteTopics(names), versionMax: 5)
         var failed = false
         for topic in response.responses {
             let code = ErrorCode.of(topic.errorCode)

@@ -2,6 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
 import Glibc
 import Messages
 import Vocabulary
@@ -91,7 +92,7 @@ struct TopicReassign: ParsableCommand {
 
     /// The controller checks this too, but it would start the valid parts of a file.
     private func checkBrokers(in plan: [Assignment], _ session: AdminSession) throws {
-        let known = try asking { try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any) }.brokers.map(\.brokerId)
+        let known = try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any).brokers.map(\.brokerId)
         for (topic, index, replicas) in plan {
             if let id = replicas.first(where: { !known.contains($0) }) { throw Failure.failed("\(topic)-\(index): broker \(id) is not registered") }
             if Set(replicas).count < replicas.count { throw Failure.failed("\(topic)-\(index): a broker is named twice") }
@@ -100,7 +101,7 @@ struct TopicReassign: ParsableCommand {
 
     private func submit(_ plan: [Assignment], _ session: AdminSession) throws {
         let request = cancel ? AdminRequests.reassign(name!, plan.map(\.partition), to: nil) : AdminRequests.reassign(plan)
-        for topic in try asking({ try session.call(request) }).responses {
+        for topic in try session.call(request).responses {
             for answer in topic.partitions where answer.errorCode != 0 {
                 throw Failure.failed("\(topic.name)-\(answer.partitionIndex): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")
             }
@@ -114,9 +115,9 @@ struct TopicReassign: ParsableCommand {
         var looks = 0
         var warning = StalledMoveWarning()
         while true {
-            let response = try asking { try session.call(AdminRequests.listReassignments(name, plan.map(\.partition))) }
+            let response = try session.call(AdminRequests.listReassignments(name, plan.map(\.partition)))
             if response.topics.isEmpty {
-                let view = try asking { try session.refresh(topics: [name]) }
+                let view = try session.refresh(topics: [name])
                 let isShown = cancel || plan.allSatisfy { view[TopicPartition(topic: name, partition: $0.partition)].map { Set($0.replicas) } == Set($0.replicas) }
                 looks += 1
                 // Somebody else may have moved them on.
@@ -149,13 +150,13 @@ struct TopicElect: ParsableCommand {
 
     func run() throws {
         let session = try AdminSession(connection)
-        let view = try asking { try session.refresh(topics: names.isEmpty ? nil : names) }
+        let view = try session.refresh(topics: names.isEmpty ? nil : names)
         let wanted = names.isEmpty ? view.sortedTopics.map(\.name) : names
         for name in wanted where view.topics[name]?.error != ErrorCode.none {
             throw Failure.failed(topicProblem(name, view.topics[name]?.error ?? .unknownTopicOrPartition, nil))
         }
         let request = AdminRequests.elect(wanted.map { ($0, view.topics[$0]!.partitions.count) }, unclean: unclean)
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         guard response.errorCode == 0 else { throw Failure.failed("\(brokerProblem(.of(response.errorCode), nil))") }
         let answers = response.replicaElectionResults.flatMap { topic in topic.partitionResult.map { (topic.topic, $0) } }
         let elected = answers.filter { $0.1.errorCode == 0 }

@@ -2,6 +2,8 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Metadata
 import Vocabulary
@@ -89,7 +91,7 @@ struct TopicTrim: ParsableCommand {
 
     /// So that a dry run fails as the real one would. Without permission to read the policy, the broker decides.
     private func requireDeletePolicy(_ session: AdminSession) throws {
-        let response = try asking { try session.call(AdminRequests.describeTopicConfigs([name]), to: .any) }
+        let response = try session.call(AdminRequests.describeTopicConfigs([name]), to: .any)
         guard
             let policy = response.results.first?.configs.first(where: { $0.name == "cleanup.policy" })?.value,
             policy.trimmingBlanks == "compact"
@@ -101,7 +103,7 @@ struct TopicTrim: ParsableCommand {
 
     /// Retries after a leader change. That is safe, because the offsets are absolute.
     /// - Returns: the partitions that failed, after their errors were printed.
-    private func delete(_ changes: [LocatedPosition], of topicID: TopicID?, _ session: AdminSession) throws
+    private func delete(_ changes: [LocatedOffset], of topicID: TopicID?, _ session: AdminSession) throws
         -> Set<TopicPartition>
     {
         try connection.target().allow(.destructive)
@@ -109,7 +111,7 @@ struct TopicTrim: ParsableCommand {
         var errors: [TopicPartition: ClientError] = [:]
         var pending = changes
         while !pending.isEmpty {
-            let view = try asking { try session.refresh(topics: [name]) }
+            let view = try session.refresh(topics: [name])
             guard view.topics[name]?.id == topicID else {
                 throw Failure.failed(
                     "topic \(name) was deleted or re-created meanwhile; run the command again")
@@ -129,7 +131,7 @@ struct TopicTrim: ParsableCommand {
         return Set(errors.keys)
     }
 
-    private func send(_ changes: [LocatedPosition], to leader: BrokerID, _ session: AdminSession) throws
+    private func send(_ changes: [LocatedOffset], to leader: BrokerID, _ session: AdminSession) throws
         -> [TopicPartition: ClientError]
     {
         func failing(_ error: ClientError) -> [TopicPartition: ClientError] {
@@ -157,7 +159,7 @@ struct TopicTrim: ParsableCommand {
         return errors
     }
 
-    private func show(_ plan: [LocatedPosition], isDone: Bool) {
+    private func show(_ plan: [LocatedOffset], isDone: Bool) {
         var rows = [["partition", "start", "new start", "end"]]
         for item in plan {
             let newStart = max(item.start, item.offset)

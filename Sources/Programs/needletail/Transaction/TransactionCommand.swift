@@ -1,6 +1,8 @@
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -78,7 +80,7 @@ struct TransactionList: ParsableCommand {
         } else {
             var rows = [["topic", "partition", "start offset", "producer id", "epoch", "silent for"]]
             rows += found.map {
-                [$0.place.topic, "\($0.place.partition)", "\($0.startOffset)", "\($0.producerID)", "\($0.producerEpoch)", PartitionLag.text(ofAge: $0.silentMs)]
+                [$0.place.topic, "\($0.place.partition)", "\($0.startOffset)", "\($0.producerID)", "\($0.producerEpoch)", ageText($0.silentMs)]
             }
             printTable(rows)
             let (place, offset) = (found[0].place, found[0].startOffset)
@@ -125,8 +127,8 @@ struct TransactionDescribe: ParsableCommand {
                     ]))
                 continue
             }
-            print("\(id)  \(found.transactionState)  producer \(found.producerId), epoch \(found.producerEpoch)  timeout \(PartitionLag.text(ofAge: Int64(found.transactionTimeoutMs)))")
-            if let age { print("  started \(PartitionLag.text(ofAge: age)) ago") }
+            print("\(id)  \(found.transactionState)  producer \(found.producerId), epoch \(found.producerEpoch)  timeout \(ageText(Int64(found.transactionTimeoutMs)))")
+            if let age { print("  started \(ageText(age)) ago") }
             for topic in found.topics { print("  \(topic.topic): \(topic.partitions.map(String.init).joined(separator: ", "))") }
         }
         if failed { throw ExitCode.failure }

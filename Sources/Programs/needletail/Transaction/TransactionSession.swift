@@ -1,5 +1,7 @@
+import Admin
 import Client
 import ClientRuntime
+import CommandSupport
 import Messages
 import Vocabulary
 
@@ -20,7 +22,7 @@ struct HangingTransaction {
 }
 
 /// Questions about transactions, each to the broker that coordinates them, or to the partitions' leaders.
-final class TransactionSession: CoordinatorSession {
+final class TransactionSession {
     struct Listed {
         let id: String
         let state: String
@@ -28,7 +30,9 @@ final class TransactionSession: CoordinatorSession {
         let coordinator: BrokerID
     }
 
-    init(_ connection: ConnectionOptions) throws { try super.init(connection, of: .transactions) }
+    let session: AdminSession
+
+    init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection, acceptsStaleMetadata: false) }
 
     func list(states: [String] = [], producers: [Int64] = [], pattern: String? = nil) throws -> [Listed] {
         var request = ListTransactionsRequest()
@@ -36,7 +40,8 @@ final class TransactionSession: CoordinatorSession {
         let states = states.map { state in names.first { $0.lowercased() == state.lowercased() } ?? state }
         (request.stateFilters, request.producerIdFilters, request.transactionalIdPattern) = (states, producers, pattern)
         var found: [Listed] = []
-        for (broker, response) in try askEach(request, versionMin: pattern == nil ? 0 : 2, error: { .of($0.errorCode) }) {
+        try session.refresh()
+        for (broker, response) in try session.callAll(request, versionMin: pattern == nil ? 0 : 2) {
             if let unknown = response.unknownStateFilters.first { throw Failure.failed("unknown state \(unknown); use one of \(names.joined(separator: ", "))") }
             if response.errorCode == ErrorCode.policyViolation.rawValue {
                 throw Failure.failed("broker \(broker) has too many transactional ids for one response; filter them with --pattern or --state")
@@ -52,7 +57,7 @@ final class TransactionSession: CoordinatorSession {
     func describe(_ id: String) throws -> DescribeTransactionsResponse.TransactionState {
         var request = DescribeTransactionsRequest()
         request.transactionalIds = [id]
-        let response = try ask(request, about: id) { .of($0.transactionStates.first?.errorCode ?? 0) }
+        let response = try session.call(request, to: .transaction(id.exact))
         guard let found = response.transactionStates.first else { throw Failure.failed("the broker's response does not include \(id)") }
         return found
     }
@@ -66,7 +71,7 @@ final class TransactionSession: CoordinatorSession {
         }
         var request = InitProducerIdRequest()
         (request.transactionalId, request.transactionTimeoutMs) = (id, known.transactionTimeoutMs)
-        let response = try ask(request, about: id, versionMax: 5) { $0.errorCode == ErrorCode.concurrentTransactions.rawValue ? .coordinatorLoadInProgress : .of($0.errorCode) }
+        let response = try session.call(request, to: .transaction(id.exact), versionMax: 5)
         if response.errorCode != 0 { throw Failure.failed(transactionProblem(id, .of(response.errorCode))) }
     }
 
@@ -96,7 +101,7 @@ final class TransactionSession: CoordinatorSession {
 
     /// - Parameter topics: nil: all.
     func hanging(in topics: [String]?, silentForMs: Int64) throws -> [HangingTransaction] {
-        let view = try asking { try session.refresh(topics: topics) }
+        let view = try session.refresh(topics: topics)
         var byLeader: [BrokerID: [TopicPartition]] = [:]
         for (name, topic) in view.sortedTopics where topics?.contains(where: { $0.exact == name.exact }) ?? true {
             if topic.error.isAuthorizationFailure { throw Failure.failed(topicProblem(name, topic.error, nil)) }
@@ -125,7 +130,7 @@ final class TransactionSession: CoordinatorSession {
 
     /// Has the partition's leader end it, which no coordinator will.
     func abort(at place: TopicPartition, startOffset: Int64) throws {
-        let view = try asking { try session.refresh(topics: [place.topic]) }
+        let view = try session.refresh(topics: [place.topic])
         if let error = view.topics[place.topic]?.error, error.isAuthorizationFailure { throw Failure.failed(topicProblem(place.topic, error, nil)) }
         guard let leader = view[place]?.leader, leader != .none else { throw Failure.failed("\(place) does not exist or has no leader") }
         guard let producer = try open(in: [place], of: leader).first(where: { $0.1.currentTxnStartOffset == startOffset })?.1 else {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
 import Cryptography
 import Glibc
 

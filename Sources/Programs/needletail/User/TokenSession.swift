@@ -1,6 +1,9 @@
+import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Messages
 import Vocabulary
 
@@ -31,7 +34,7 @@ struct TokenSession {
         let maxAtMs: Int64
 
         /// The token's SCRAM password.
-        var secret: String { base64(hmac[...]) }
+        var secret: String { Base64.encode(hmac) }
 
         func json(withSecret: Bool) -> JSON {
             let fields: [(String, JSON)] = [
@@ -57,7 +60,7 @@ struct TokenSession {
             (renewer.principalType, renewer.principalName) = (TokenPrincipal.type, principal.name)
             return renewer
         }
-        let response = try asking { try session.call(request, versionMin: 3) }
+        let response = try session.call(request, versionMin: 3)
         try Self.check(response.errorCode)
         return Token(
             id: response.tokenId, hmac: response.hmac,
@@ -76,7 +79,7 @@ struct TokenSession {
             return owner
         }
         request.owners = wanted.isEmpty ? nil : wanted
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         try Self.check(response.errorCode)
         let tokens = response.tokens.map { token in
             Token(
@@ -92,7 +95,7 @@ struct TokenSession {
     func renew(_ id: String, periodMs: Int64) throws -> Int64 {
         var request = RenewDelegationTokenRequest()
         (request.hmac, request.renewPeriodMs) = (try hmac(of: id), periodMs)
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         try Self.check(response.errorCode)
         return response.expiryTimestampMs
     }
@@ -101,7 +104,7 @@ struct TokenSession {
     func expire(_ id: String, afterMs: Int64) throws -> Int64 {
         var request = ExpireDelegationTokenRequest()
         (request.hmac, request.expiryTimePeriodMs) = (try hmac(of: id), afterMs)
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         try Self.check(response.errorCode)
         return response.expiryTimestampMs
     }

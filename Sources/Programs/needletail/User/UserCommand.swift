@@ -1,6 +1,8 @@
 import ArgumentParser
 import Authentication
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import Vocabulary
 
 struct UserCommand: ParsableCommand {

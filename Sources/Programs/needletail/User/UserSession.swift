@@ -1,6 +1,8 @@
+import Admin
 import ArgumentParser
 import Authentication
 import Client
+import CommandSupport
 import Cryptography
 import Messages
 import Vocabulary
@@ -56,7 +58,7 @@ struct UserSession {
     }
 
     private func send(_ request: AlterUserScramCredentialsRequest) throws {
-        for result in try asking({ try session.call(request) }).results {
+        for result in try session.call(request).results {
             try requireSuccess(result.errorCode, result.errorMessage, needs: "alter on the cluster")
         }
     }
@@ -66,7 +68,7 @@ struct UserSession {
     {
         var request = DescribeUserScramCredentialsRequest()
         request.users = users
-        let response = try asking { try session.call(request) }
+        let response = try session.call(request)
         try requireSuccess(response.errorCode, response.errorMessage, needs: "describe on the cluster")
         var found: [(name: String, credentials: Iterations)] = []
         for result in response.results where ErrorCode.of(result.errorCode) != .resourceNotFound {

@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
 import Coordination
+import JSONValues
 import ZnodeArchive
 
 struct ZnodeImport: ParsableCommand {

@@ -1,5 +1,7 @@
 import ArgumentParser
 import ClientRuntime
+import CommandSupport
+import JSONValues
 import ZooKeeper
 
 struct ZnodeSet: ParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Client
+import CommandSupport
 import Coordination
 import ZnodeArchive
 import ZooKeeper

@@ -1,0 +1,34 @@
+/// A request. Header names are in lower case.
+package struct HTTPMessage {
+    package let method: String
+    package let url: HTTPURL
+    package var query: [String: String] = [:]
+    package var headers: [String: String] = [:]
+    package var body: [UInt8] = []
+    /// The part of a 200 response to keep, for servers that ignore the Range header.
+    package var window: Range<Int>?
+    /// For successful responses.
+    package var responseBytesMax: Int = 16 << 20
+
+    package init(
+        method: String, url: HTTPURL, query: [String: String] = [:], headers: [String: String] = [:],
+        body: [UInt8] = [], window: Range<Int>? = nil
+    ) {
+        self.window = window
+        (self.method, self.url, self.query, self.headers, self.body) = (method, url, query, headers, body)
+    }
+
+    func head() throws(HTTPError) -> [UInt8] {
+        var text = "\(method) \(url.path)\(query.isEmpty ? "" : "?")\(Text.query(query)) HTTP/1.1\r\n"
+        text += "host: \(url.origin.authority)\r\nuser-agent: needletail\r\n"
+        if method != "GET" { text += "content-length: \(body.count)\r\n" }
+        for (name, value) in headers {
+            guard value.utf8.allSatisfy({ $0 >= 0x20 }) else {
+                throw HTTPError(
+                    .refused, "the \(name) header has a control character; check the credentials")
+            }
+            text += "\(name): \(value)\r\n"
+        }
+        return Array((text + "\r\n").utf8)
+    }
+}

@@ -1,0 +1,123 @@
+import Client
+package import Messages
+package import Vocabulary
+import Wire
+
+/// A broker's refusal of a change to the named topic, partition or broker.
+package struct ResourceError: Error {
+    package let resource: String
+    package let code: ErrorCode
+    package let message: String?
+
+    static func check(_ code: Int16, _ message: String?, _ resource: String) throws {
+        if code != 0 { throw ResourceError(resource: resource, code: .of(code), message: message) }
+    }
+}
+
+/// The steps of a drain or a rebalance.
+package struct MoveOperations {
+    /// The replication throttle that a broker or a topic had before a move.
+    package struct Throttle: Sendable {
+        fileprivate let type: Int8
+        fileprivate let resource: String
+        fileprivate var values: [(name: String, value: String)] = []
+
+        fileprivate var isBroker: Bool { type == AdminRequests.brokerResource }
+        fileprivate var names: [String] {
+            ["leader", "follower"].map { "\($0).replication.throttled.\(isBroker ? "rate" : "replicas")" }
+        }
+    }
+
+    private let connection: any AdminConnection
+
+    package init(_ connection: any AdminConnection) { self.connection = connection }
+
+    package func cordon(_ id: Int32, _ isCordoned: Bool = true) throws {
+        let name = "cordoned.log.dirs"
+        try connection.alter(
+            AdminRequests.alterBrokerConfigs(
+                id, set: isCordoned ? [(name, "*")] : [], delete: isCordoned ? [] : [name]))
+    }
+
+    package func start(_ moves: [(topic: String, partition: Int32, replicas: [Int32])]) throws {
+        let response = try connection.call(AdminRequests.reassign(moves))
+        try ResourceError.check(response.errorCode, response.errorMessage, "the reassignment")
+        for topic in response.responses {
+            // A topic that was deleted meanwhile is no failure.
+            for result in topic.partitions where ErrorCode.of(result.errorCode) != .unknownTopicOrPartition {
+                try ResourceError.check(
+                    result.errorCode, result.errorMessage, "\(topic.name)-\(result.partitionIndex)")
+            }
+        }
+    }
+
+    package func ongoing() throws -> ListPartitionReassignmentsResponse {
+        let response = try connection.call(AdminRequests.listReassignments())
+        try ResourceError.check(response.errorCode, response.errorMessage, "reassignments")
+        return response
+    }
+
+    /// Of the running brokers and these topics.
+    package func throttles(of topics: [String]) throws -> [Throttle] {
+        var results = try connection.retrying {
+            try connection.runningBrokers.flatMap {
+                try connection.call(
+                    AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\($0)"]), to: .broker($0)
+                ).results
+            }
+        }
+        if !topics.isEmpty {
+            results += try connection.call(AdminRequests.describeTopicConfigs(topics), to: .any).results
+        }
+        return try results.filter { ErrorCode.of($0.errorCode) != .unknownTopicOrPartition }.map { result in
+            // A denied description looks as if no throttle were set, and restoring that would delete one.
+            try ResourceError.check(
+                result.errorCode, result.errorMessage, "describe-configs on \(result.resourceName)")
+            var throttle = Throttle(type: result.resourceType, resource: result.resourceName)
+            // These are the sources of a resource's own values.
+            for config in result.configs
+            where throttle.names.contains(config.name) && config.configSource == (throttle.isBroker ? 2 : 1) {
+                if let value = config.value { throttle.values.append((config.name, value)) }
+            }
+            return throttle
+        }
+    }
+
+    package func limit(_ throttles: [Throttle], toBytesPerSecond rate: Int64) throws {
+        for throttle in throttles {
+            try set(throttle, to: throttle.names.map { ($0, throttle.isBroker ? "\(rate)" : "*") })
+        }
+    }
+
+    /// Continues after a failure, and then throws the first.
+    package func restore(_ throttles: [Throttle]) throws {
+        for result in throttles.map({ throttle in Result { try set(throttle, to: throttle.values) } }) {
+            try result.get()
+        }
+    }
+
+    private func set(_ throttle: Throttle, to values: [(name: String, value: String)]) throws {
+        let unset = throttle.names.filter { name in !values.contains { $0.name == name } }
+        do {
+            try connection.alter(
+                AdminRequests.alterConfigs(throttle.type, throttle.resource, set: values, delete: unset))
+        } catch let error as ResourceError where error.code == .unknownTopicOrPartition {
+            // The topic was deleted during the move.
+        } catch let error as ClientError where throttle.isBroker && error.isRetriable {
+            // A stopped broker's rate has no effect once no topic is throttled.
+        }
+    }
+}
+
+extension AdminConnection {
+    /// A broker's own configuration is changed through that broker.
+    package func alter(_ request: IncrementalAlterConfigsRequest) throws {
+        let broker = request.resources.first { $0.resourceType == AdminRequests.brokerResource }.flatMap {
+            Int32($0.resourceName)
+        }
+        for result in try call(request, to: broker.map { .broker(BrokerID($0)) } ?? .controller).responses {
+            try ResourceError.check(
+                result.errorCode, result.errorMessage, broker.map { "broker \($0)" } ?? result.resourceName)
+        }
+    }
+}

@@ -1,0 +1,136 @@
+package import ArgumentParser
+import BenchLoad
+import Client
+import ClientRuntime
+import CommandSupport
+
+/// `needletail bench`: load for any Kafka-compatible broker, and what it cost.
+package struct BenchCommand: ParsableCommand {
+    package init() {}
+
+    package static let configuration = CommandConfiguration(
+        commandName: "bench",
+        abstract: "Measure a broker: throughput, latency, CPU and memory.",
+        discussion: """
+            With --rate, records follow a fixed schedule and latency is measured from each record's \
+            scheduled time, which avoids coordinated omission. Without --rate, records are sent as fast as \
+            the broker accepts them and latency is measured per request.
+
+            Throughput counts key and value bytes. 1 MB is 10^6 bytes and 1 GB is 10^9 bytes.
+
+            Examples:
+              needletail bench produce --create-topic --batch-bytes 256KiB
+              needletail bench consume --topic bench --duration 10s --broker-pid 4711
+              needletail bench end-to-end --create-topic --rate 10k --json result.json
+              needletail bench queue --create-topic --workers 16
+              needletail bench znode create --clients 16 --duration 10s
+              needletail bench compare --a k1:9092 --b k2:9092 -- produce --create-topic
+              needletail bench report before.json after.json --report report.html
+              needletail bench disk /var/lib/needletail
+            """,
+        subcommands: [BenchProduce.self, BenchConsume.self, BenchEndToEnd.self, BenchQueue.self, BenchZnode.self, BenchCompare.self, BenchReportCommand.self, BenchDisk.self])
+}
+
+struct BenchProduce: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "produce", abstract: "Measure produce throughput and latency.",
+        discussion: """
+            Examples:
+              needletail bench produce --create-topic --partitions 6 --duration 10s
+              needletail bench produce --create-topic --rate 50k --keys 1000
+              needletail bench produce --compression zstd --payload compressible:0.7
+              needletail bench produce --like-client --create-topic --partitions 30
+              needletail bench produce --create-topic --report report.html
+            """)
+
+    @OptionGroup(title: "Cluster") var connection: ConnectionOptions
+    @OptionGroup(title: "Topics") var topics: BenchTopics
+    @OptionGroup(title: "Producing") var producing: BenchProducing
+    @OptionGroup(title: "Run") var timing: BenchTiming
+    @OptionGroup(title: "Report") var reporting: BenchReporting
+
+    func run() throws {
+        let names = try topics.prepare(connection)
+        let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: false)
+        let settings = try connection.settings(clientID: "needletail-bench")
+        let clients = plan.producers(producing.producers, likeClient: producing.likeClient, cluster: settings)
+        let run = try BenchRun(
+            kind: "produce", clients: clients, connection: connection, timing: timing, reporting: reporting,
+            recordBytes: plan.bytesPerRecord)
+        try run.execute()
+        try topics.cleanUp(connection)
+        try run.report(
+            options: connection.described + topics.described + producing.described + timing.described)
+    }
+}
+
+struct BenchConsume: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "consume", abstract: "Measure fetch throughput and latency.",
+        discussion: """
+            Reads every partition once. With --duration, rereads them until the time is up. Latency is \
+            measured per Fetch request.
+
+            Examples:
+              needletail bench consume --topic bench
+              needletail bench consume --consumers 2 --duration 20s --json -
+            """)
+
+    @OptionGroup(title: "Cluster") var connection: ConnectionOptions
+    @OptionGroup(title: "Topics") var topics: BenchTopics
+    @OptionGroup(title: "Consuming") var consuming: BenchConsuming
+    @OptionGroup(title: "Run") var timing: BenchTiming
+    @OptionGroup(title: "Report") var reporting: BenchReporting
+
+    func run() throws {
+        let names = try topics.prepare(connection)
+        let clients = try consuming.clients(
+            connection, names, start: .beginning, rewinds: timing.duration != nil, readsTimes: false)
+        let run = try BenchRun(
+            kind: "consume", clients: clients, connection: connection, timing: timing, reporting: reporting, recordBytes: nil)
+        try run.execute()
+        try run.report(
+            options: connection.described + topics.described + consuming.described + timing.described)
+    }
+}
+
+struct BenchEndToEnd: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "end-to-end", abstract: "Measure latency from producer to consumer.",
+        discussion: """
+            Each record carries its scheduled send time, which consumers in the same process read back.
+
+            Examples:
+              needletail bench end-to-end --create-topic --rate 1000 --linger-ms 0
+              needletail bench end-to-end --create-topic --rate 50MB --consumers 2
+            """)
+
+    @OptionGroup(title: "Cluster") var connection: ConnectionOptions
+    @OptionGroup(title: "Topics") var topics: BenchTopics
+    @OptionGroup(title: "Producing") var producing: BenchProducing
+    @OptionGroup(title: "Consuming") var consuming: BenchConsuming
+    @OptionGroup(title: "Run") var timing: BenchTiming
+    @OptionGroup(title: "Report") var reporting: BenchReporting
+
+    func validate() throws {
+        if producing.recordSize.bytes < 8 {
+            throw ValidationError("--record-size must be at least 8, to hold a timestamp.")
+        }
+    }
+
+    func run() throws {
+        let names = try topics.prepare(connection)
+        let plan = try producing.plan(topics: names, partitions: nil, stampsTimes: true)
+        var clients = try consuming.clients(connection, names, start: .end, rewinds: false, readsTimes: true)
+        let settings = try connection.settings(clientID: "needletail-bench")
+        clients += plan.producers(producing.producers, likeClient: producing.likeClient, cluster: settings)
+        let run = try BenchRun(
+            kind: "end-to-end", clients: clients, connection: connection, timing: timing, reporting: reporting,
+            recordBytes: plan.bytesPerRecord)
+        try run.execute()
+        try topics.cleanUp(connection)
+        try run.report(
+            options: connection.described + topics.described + producing.described + consuming.described
+                + timing.described)
+    }
+}

@@ -1,0 +1,112 @@
+import Admin
+import ArgumentParser
+import Authentication
+import Client
+import ClientRuntime
+import CommandSupport
+import JSONValues
+import Messages
+import Vocabulary
+
+typealias Described = [(String, JSON)]
+
+extension ConnectionOptions {
+    var described: Described {
+        get throws { [("bootstrap", .string(try servers())), ("securityProtocol", .string(try config.load().securityProtocol.rawValue))] }
+    }
+}
+
+/// Which topics carry the load.
+struct BenchTopics: ParsableArguments {
+    @Option(help: "Topic name. With several --topics, the prefix: bench-0, bench-1, ...") var topic = "bench"
+    @Option(help: "Number of topics.") var topics = 1
+    @Option(help: "Partitions per created topic.") var partitions: Int32 = 1
+    @Option(help: "Replication factor of created topics, or -1 for the broker's default.")
+    var replicationFactor: Int16 = -1
+    @Option(
+        help: ArgumentHelp(
+            "Set a property of created topics. May be repeated.", valueName: "name=value"))
+    var topicConfig: [ConfigPair] = []
+    @Flag(help: "Create the topics first. Deletes existing topics with the same names.") var createTopic = false
+    @Flag(help: "Delete the topics afterwards.") var deleteTopic = false
+
+    func validate() throws {
+        if topics < 1 || partitions < 1 {
+            throw ValidationError("--topics and --partitions must be at least 1.")
+        }
+    }
+
+    var names: [String] { topics == 1 ? [topic] : (0..<topics).map { "\(topic)-\($0)" } }
+
+    var described: Described {
+        [
+            ("topics", .int(Int64(topics))), ("partitions", .int(Int64(partitions))),
+            ("topicConfig", .strings(topicConfig.map { "\($0.name)=\($0.value)" })),
+        ]
+    }
+
+    /// Makes the topics if asked to, and waits until every partition has a leader.
+    func prepare(_ connection: ConnectionOptions) throws -> [String] {
+        let session = try AdminSession(connection)
+        if createTopic {
+            for name in try delete(session) { complain("warning: --create-topic deleted the existing topic \(name)") }
+            try create(session)
+        }
+        for _ in 0..<100 {
+            let view = try session.refresh(topics: names)
+            let open = names.filter { name in
+                guard let topic = view.topics[name], topic.error == .none else { return true }
+                return topic.partitions.isEmpty || topic.partitions.contains { $0.leader == .none }
+            }
+            if open.isEmpty { return names }
+            for name in open {
+                if let error = view.topics[name]?.error, error.isAuthorizationFailure || error == .invalidTopicException { throw Failure.failed(topicProblem(name, error, nil)) }
+            }
+            if !createTopic,
+                let name = open.first(where: { view.topics[$0]?.error == .unknownTopicOrPartition })
+            {
+                throw Failure.failed("topic \(name) does not exist; pass --create-topic to create it")
+            }
+        }
+        throw Failure.failed("some partitions have no leader; run 'needletail cluster status'")
+    }
+
+    func cleanUp(_ connection: ConnectionOptions) throws {
+        if deleteTopic { try delete(AdminSession(connection)) }
+    }
+
+    /// - Returns: the topics that existed.
+    @discardableResult
+    private func delete(_ session: AdminSession) throws -> [String] {
+        let response = try session.call(AdminRequests.deleteTopics(names), versionMax: 5)
+        for topic in response.responses where ErrorCode.of(topic.errorCode).isAuthorizationFailure {
+            throw Failure.failed("topic \(topic.name ?? "?"): \(brokerProblem(.of(topic.errorCode), nil, needs: "delete on the topic"))")
+        }
+        return response.responses.filter { $0.errorCode == 0 }.compactMap(\.name)
+    }
+
+    /// A topic of that name may take a moment to be gone.
+    private func create(_ session: AdminSession) throws {
+        let configs = topicConfig.map { (name: $0.name, value: $0.value) }
+        for attempt in 0... {
+            let response = try session.call(
+                    AdminRequests.createTopics(
+                        names, partitions: partitions, replicationFactor: replicationFactor, configs: configs,
+                        validateOnly: false))
+            let bad = response.topics.filter { $0.errorCode != 0 }
+            guard let first = bad.first else { return }
+            let code = ErrorCode.of(first.errorCode)
+            let passes = code == .topicAlreadyExists || code.isRetriable
+            if !passes || attempt > 50 {
+                throw Failure.failed("topic \(first.name): \(brokerProblem(code, first.errorMessage))")
+            }
+            if attempt > 0, bad.allSatisfy({ ErrorCode.of($0.errorCode) == .topicAlreadyExists }),
+                bad.count < names.count
+            {
+                return
+            }
+            _ = try session.refresh(topics: names)
+            try delete(session)
+        }
+    }
+}

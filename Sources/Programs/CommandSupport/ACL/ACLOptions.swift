@@ -1,0 +1,150 @@
+package import ArgumentParser
+package import Metadata
+import Vocabulary
+
+package struct ACLResource {
+    package let type: ACLResourceType
+    package let name: String
+
+    package static let cluster: ACLResource = ACLResource(type: .cluster, name: ACLBinding.clusterName.text)
+
+    /// There is only one cluster, so --prefixed does not apply to it.
+    package func pattern(prefixed: Bool) -> ACLPatternType {
+        prefixed && type != .cluster ? .prefixed : .literal
+    }
+}
+
+package struct ACLAccess {
+    package let resource: ACLResource
+    package let operation: ACLOperation
+
+    package init(resource: ACLResource, operation: ACLOperation) {
+        self.resource = resource
+        self.operation = operation
+    }
+}
+
+package struct ACLPrincipalOptions: ParsableArguments {
+    package init() {}
+
+    @Option(help: ArgumentHelp("A user, or '*' for all users. May be repeated.", valueName: "name"))
+    package var user: [String] = []
+    @Option(help: ArgumentHelp("A principal, such as User:alice. May be repeated.", valueName: "type:name"))
+    package var principal: [String] = []
+    @Option(help: ArgumentHelp("A client's IP address. May be repeated.", valueName: "address"))
+    package var host: [String] = []
+
+    package var all: [String] { user.map { "User:\($0)" } + principal }
+
+    package func validate() throws {
+        if (user + host).contains("") { throw ValidationError("--user and --host must not be empty.") }
+        if let name = user.first(where: { $0.exact.hasPrefix("User:") }) {
+            throw ValidationError("--user takes a name without its type. Use --principal for '\(name)'.")
+        }
+        for name in principal {
+            let parts = name.exact.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+            guard parts.count == 2, !parts.contains("") else {
+                throw ValidationError(
+                    "'\(name)' is not TYPE:NAME, such as User:alice. Use --user for a name.")
+            }
+            if parts[0] != "User", parts[0].lowercased() == "user" {
+                throw ValidationError("Principal types are case-sensitive. Write 'User:\(parts[1])'.")
+            }
+        }
+    }
+}
+
+package struct ACLResourceOptions: ParsableArguments {
+    package init() {}
+
+    @Option(help: ArgumentHelp("A topic, or '*' for all. May be repeated.", valueName: "name"))
+    package var topic: [String] = []
+    @Option(help: ArgumentHelp("A group, or '*' for all. May be repeated.", valueName: "name"))
+    package var group: [String] = []
+    @Option(help: ArgumentHelp("A transactional id, or '*' for all. May be repeated.", valueName: "id"))
+    var transactionalID: [String] = []
+    @Flag(help: "The cluster.") package var cluster: Bool = false
+    @Option(help: ArgumentHelp("A delegation token, or '*' for all. May be repeated.", valueName: "id"))
+    var delegationToken: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "The delegation tokens of this owner, such as User:alice. May be repeated.",
+            valueName: "principal"))
+    var tokenOwner: [String] = []
+
+    package var all: [ACLResource] {
+        let named: [(ACLResourceType, [String])] = [
+            (.topic, topic), (.group, group), (.transactionalID, transactionalID),
+            (.delegationToken, delegationToken), (.user, tokenOwner),
+        ]
+        let resources = named.flatMap { type, names in names.map { ACLResource(type: type, name: $0) } }
+        return cluster ? resources + [.cluster] : resources
+    }
+
+    package func validate() throws {
+        if let resource = all.first(where: { $0.name.isEmpty }) {
+            throw ValidationError("\(resource.type.option) must not be empty.")
+        }
+    }
+}
+
+package struct ACLOperationOptions: ParsableArguments {
+    package init() {}
+
+    @Option(help: ArgumentHelp("An operation. May be repeated.", valueName: "name"))
+    package var operation: [ACLOperationArgument] = []
+    @Flag(help: "Write, describe and create on the topics; write and describe on the transactional ids.")
+    package var producer: Bool = false
+    @Flag(help: "Read and describe on the topics; read on the groups.") package var consumer: Bool = false
+
+    /// The operations on each resource. The roles are those of kafka-acls.sh.
+    /// - Throws: `ValidationError` if an option would have no effect.
+    package func accesses(to resources: [ACLResource]) throws -> [ACLAccess] {
+        if resources.isEmpty { throw ValidationError("Specify a resource, such as --topic or --cluster.") }
+        if operation.isEmpty, !producer, !consumer {
+            throw ValidationError("Specify --operation, --producer or --consumer.")
+        }
+        let types = resources.map(\.type)
+        if producer || consumer, !types.contains(.topic) {
+            throw ValidationError("--producer and --consumer require --topic.")
+        }
+        if consumer, !types.contains(.group) {
+            throw ValidationError("--consumer requires --group. Without a group, use --operation read.")
+        }
+        return try resources.flatMap { resource in
+            try operations(on: resource.type).map { ACLAccess(resource: resource, operation: $0) }
+        }
+    }
+
+    private func operations(on type: ACLResourceType) throws -> [ACLOperation] {
+        var chosen = Set(operation.map(\.operation))
+        if let invalid = operation.first(where: { !type.operations.contains($0.operation) }) {
+            let valid = type.operations.map(\.word).joined(separator: ", ")
+            throw ValidationError(
+                "\(type.option) has no operation '\(invalid.operation.word)'. Choose from: \(valid).")
+        }
+        if producer, type == .topic { chosen.formUnion([.write, .describe, .create]) }
+        if producer, type == .transactionalID { chosen.formUnion([.write, .describe]) }
+        if consumer, type == .topic { chosen.formUnion([.read, .describe]) }
+        if consumer, type == .group { chosen.insert(.read) }
+        if chosen.isEmpty {
+            throw ValidationError("No operation applies to \(type.option). Add --operation.")
+        }
+        return ACLOperation.allCases.filter(chosen.contains)
+    }
+}
+
+/// Accepts `describe-configs`, and Kafka's spellings `DescribeConfigs` and `DESCRIBE_CONFIGS`.
+package struct ACLOperationArgument: ExpressibleByArgument {
+    package let operation: ACLOperation
+
+    package static var allValueStrings: [String] { ACLOperation.allCases.map(\.word) }
+
+    package init?(argument: String) {
+        let letters = argument.lowercased().filter { $0 != "-" && $0 != "_" }
+        guard let found = ACLOperation.allCases.first(where: { $0.word.filter(\.isLetter) == letters }) else {
+            return nil
+        }
+        operation = found
+    }
+}

@@ -1,0 +1,33 @@
+package import Admin
+import ClientRuntime
+import Vocabulary
+
+/// The argument of a reset's `--to`. Two spellings are valid offsets, but probably mean something else.
+package struct ResetPosition {
+    /// September 2001, as a Unix time in milliseconds.
+    private static let timeMin: Int64 = 1_000_000_000_000
+
+    package let position: LogPosition
+    private let text: String
+
+    package init(argument: String) throws {
+        (position, text) = (try LogPosition(argument: argument), argument)
+    }
+
+    /// Warns of a probable mistake, and asks for confirmation on a terminal.
+    /// - Parameter shiftOption: the command's option for a relative move, if it has one.
+    package func check(against located: [LocatedOffset], shiftOption: String?, isDryRun: Bool) throws {
+        guard case .offset(let offset) = position else { return }
+        if text.hasPrefix("+") {
+            let advice = shiftOption.map { "; to move forward by \(offset), use \($0) \(offset)" } ?? ""
+            complain("warning: --to \(text) means offset \(offset)\(advice)")
+        } else if offset >= Self.timeMin, located.contains(where: { offset > $0.end }) {
+            complain(
+                "warning: --to \(text) means an offset after the end of the log, so every record is skipped; "
+                    + "for \(utcText(milliseconds: offset)), use --to time:\(text)")
+        } else {
+            return
+        }
+        if !isDryRun, Confirmation.hasTerminal { try Confirmation.require("Reset to that offset?") }
+    }
+}

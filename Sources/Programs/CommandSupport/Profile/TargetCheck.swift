@@ -1,0 +1,82 @@
+import ClientRuntime
+import Messages
+import Synchronization
+package import Wire
+
+/// What a request does to a cluster.
+package enum Impact: Comparable {
+    case readOnly, change, destructive
+
+    /// Sessions classify every request, so that a new command cannot forget to, and a dry run never asks.
+    package init(_ request: some RequestMessage) {
+        switch request {
+        case is DeleteTopicsRequest, is DeleteRecordsRequest, is DeleteGroupsRequest, is DeleteAclsRequest,
+            is UnregisterBrokerRequest, is RemoveRaftVoterRequest, is WriteTxnMarkersRequest,
+            is InitProducerIdRequest, is ExpireDelegationTokenRequest, is AlterUserScramCredentialsRequest:
+            self = .destructive
+        case let request as OffsetCommitRequest: self = request.memberId.isEmpty ? .destructive : .change
+        case let request as ElectLeadersRequest: self = request.electionType == 0 ? .change : .destructive
+        case let request as UpdateFeaturesRequest: self = request.validateOnly ? .readOnly : .destructive
+        case let request as RestoreClusterRequest:
+            self =
+                request.validateOnly
+                ? .readOnly : request.originalIsGone || request.resetsBucket ? .destructive : .change
+        case let request as CreateTopicsRequest: self = request.validateOnly ? .readOnly : .change
+        case let request as IncrementalAlterConfigsRequest:
+            let words = request.resources.flatMap(\.configs).flatMap { $0.name.split(separator: ".") }
+            let mayDeleteRecords =
+                words.contains("retention") || words.contains("cleanup") || words.contains("remote")
+            self = request.validateOnly ? .readOnly : mayDeleteRecords ? .destructive : .change
+        case is CreatePartitionsRequest, is AlterPartitionReassignmentsRequest, is CreateAclsRequest,
+            is AlterClientQuotasRequest, is AddRaftVoterRequest, is CreateDelegationTokenRequest,
+            is RenewDelegationTokenRequest, is AlterShareGroupOffsetsRequest:
+            self = .change
+        default: self = .readOnly
+        }
+    }
+}
+
+/// Keeps a command from changing a cluster that the user does not have in mind.
+package struct TargetCheck {
+    private let config: CommandConfigOption
+    private let address: String
+
+    /// By address, so that a command with several requests or sessions asks once.
+    private static let accepted: Mutex<[String: Impact]> = Mutex([:])
+
+    package init(_ config: CommandConfigOption, address: String) {
+        self.config = config
+        self.address = address
+    }
+
+    /// Names the cluster unless the command line does. The current profile is shared by all terminals and scripts,
+    /// so a destructive change through it also needs confirmation.
+    /// - Throws: `ExitCode` after the refusal was printed.
+    package func allow(_ impact: Impact) throws {
+        let before = Self.accepted.withLock { $0[address] } ?? .readOnly
+        guard impact > before else { return }
+        let selected = try config.selectedProfile()
+        if let selected, selected.origin == .current, impact == .destructive {
+            guard Confirmation.hasTerminal else {
+                throw Failure.failed(
+                    "a destructive change through \(selected) (\(address)) needs confirmation; "
+                        + "pass --profile \(selected.name), or set \(ProfileSelection.variable)")
+            }
+            try Confirmation.require("This is a destructive change to \(address), through \(selected).")
+        } else if before == .readOnly, let selected, selected.origin != .option {
+            complain("using \(selected): \(address)")
+        } else if before == .readOnly, let overridden = try config.overriddenProfile() {
+            let source = config.commandConfig == nil ? ProfileSelection.competingVariable : nil
+            complain(
+                "warning: using \(address), because \(source ?? "--command-config") overrides \(overridden)")
+        }
+        Self.accepted.withLock { $0[address] = impact }
+    }
+
+    /// A command's own confirmation prompt, which names the cluster and so replaces that of `allow`.
+    package func confirm(_ action: String) throws {
+        let profile = try config.selectedProfile().map { ", through \($0)" } ?? ""
+        try Confirmation.require("\(action) on \(address)\(profile). This cannot be undone.")
+        Self.accepted.withLock { $0[address] = .destructive }
+    }
+}

@@ -1,0 +1,201 @@
+package import Admin
+import ArgumentParser
+package import Client
+import ClientRuntime
+import Messages
+import Metadata
+package import Vocabulary
+
+/// A share group's error for a person, with the remedy.
+package func queueProblem(_ group: String, _ error: ClientError) -> String {
+    switch error {
+    case .unsupported, .broker(.unsupportedVersion, _):
+        "the cluster has no share groups; finish its upgrade with 'needletail cluster upgrade --finalize'"
+    case .broker(.groupIdNotFound, _):
+        "there is no share group \(group); run 'needletail queue list', or 'needletail group list' for other types"
+    case .broker(let code, let message): groupProblem(group, code, message)
+    default: "group \(group): \(error)"
+    }
+}
+
+/// The admin requests about share groups.
+package final class QueueSession {
+    private let groups: GroupSession
+
+    package init(_ connection: ConnectionOptions) throws { groups = try GroupSession(connection) }
+
+    package var session: AdminSession { groups.session }
+
+    package func names() throws -> [String] { try groups.list().filter { $0.type == "share" }.map(\.id) }
+
+    package func isOtherGroup(_ group: String) throws -> Bool {
+        try groups.list().contains { $0.id.exact == group.exact && $0.type != "share" }
+    }
+
+    /// For `group delete`. Nil unless it is a share group with unfinished tasks.
+    package static func unfinishedTasks(of group: String, _ groups: GroupSession) throws -> Int64? {
+        let coordinator = try groups.session.coordinator(of: group.exact)
+        // Older brokers lack the API.
+        let response = groups.session.callIfReachable(
+            QueuePartition.request(for: [group]), to: .broker(coordinator), versionMax: .max)
+        let partitions = response?.groups.first.map(QueuePartition.all) ?? []
+        let count = partitions.reduce(0) { $0 + ($1.lag ?? 0) }
+        return count > 0 ? count : nil
+    }
+
+    /// Nil if there is no such share group.
+    package func describe(_ group: String) throws -> DescribedGroup? {
+        let results = try groups.operations.describeShareGroups([group])
+        if case .failure(.broker(.unsupportedVersion, let message)) = results[group] {
+            try require(ErrorCode.unsupportedVersion.rawValue, message, group)
+        }
+        return try groups.value(of: group, in: results)
+    }
+
+    package func existing(_ group: String) throws -> DescribedGroup {
+        guard let found = try describe(group) else {
+            throw Failure.failed(queueProblem(group, .broker(.groupIdNotFound, nil)))
+        }
+        return found
+    }
+
+    /// Empty if the group does not exist.
+    package func partitions(of group: String) throws -> [QueuePartition] {
+        let response = try groups.session.call(QueuePartition.request(for: [group]), to: .group(group.exact))
+        guard let found = response.groups.first, found.errorCode != ErrorCode.groupIdNotFound.rawValue else {
+            return []
+        }
+        try require(found.errorCode, found.errorMessage, group)
+        return QueuePartition.all(in: found)
+    }
+
+    /// The settings that differ from the defaults. Nil if the client may not read them.
+    package func settings(of group: String) throws -> [String: String]? {
+        try configs(of: .group(group))?.filter { !$0.isDefault }.reduce(into: [:]) { $0[$1.name] = $1.value }
+    }
+
+    /// Nil if the client may not read the group's settings.
+    package func deliveryLimit(of group: String) throws -> Int16? {
+        try configs(of: .group(group))?.first { $0.name == "share.delivery.count.limit" }?.value.flatMap {
+            Int16($0)
+        }
+    }
+
+    /// Why the topic cannot take dead letters, as far as the client can tell.
+    package func problem(ofDeadLetterTopic topic: String, reading sources: [String]) throws -> String? {
+        if sources.contains(topic) {
+            return "the group reads its own dead-letter topic \(topic); choose another"
+        }
+        let error = try session.refresh(topics: [topic]).topics[topic]?.error
+        if error == .unknownTopicOrPartition {
+            return
+                "the dead-letter topic \(topic) does not exist; create it with --config \(ShareConfig.acceptsDeadLetters)=true"
+        }
+        guard error == ErrorCode.none, let configs = try configs(of: .topic(topic)) else { return nil }
+        if configs.contains(where: {
+            $0.name == ShareConfig.acceptsDeadLetters && $0.value?.lowercased() == "false"
+        }) {
+            return "the dead-letter topic \(topic) needs \(ShareConfig.acceptsDeadLetters)=true"
+        }
+        return try isCompacted(topic) == true ? "the dead-letter topic \(topic) must not be compacted" : nil
+    }
+
+    /// - Returns: the reason for a refusal.
+    package func set(
+        _ settings: [(name: String, value: String)], for group: String, validateOnly: Bool = false
+    )
+        throws -> String?
+    {
+        var request = AdminRequests.alterGroupConfigs(group, set: settings)
+        request.validateOnly = validateOnly
+        return try session.call(request, to: .any).responses.first { $0.errorCode != 0 }.map {
+            brokerProblem(.of($0.errorCode), $0.errorMessage, needs: "alter-configs on the group")
+        }
+    }
+
+    /// Waits for the leaders of a topic that was just created.
+    package func awaitStartOffsets(of topic: String) throws -> [(TopicPartition, Int64)] {
+        let lookup = OffsetLookup(session)
+        for _ in 0..<100 {
+            let count = try session.refresh(topics: [topic]).topics[topic]?.partitions.count
+            let places = (0..<Int32(count ?? 0)).map { TopicPartition(topic: topic, partition: $0) }
+            let starts = try lookup.offsets(at: -2, places).compactMapValues { try? $0.get() }
+            if !places.isEmpty, starts.count == places.count { return starts.map { ($0.key, $0.value) } }
+            try session.pause()
+        }
+        return try lookup.locate(.earliest, in: try lookup.partitions(of: [topic], numbers: [])).map {
+            ($0.place, $0.offset)
+        }
+    }
+
+    /// Nil unless the topic has its own value, and the client may read it.
+    package func topicSetting(_ name: String, of topic: String) throws -> String? {
+        try configs(of: .topic(topic))?.first { $0.name == name && !$0.isDefault }?.value
+    }
+
+    package func warnIfCompacted(_ topic: String) throws {
+        guard try isCompacted(topic) == true else { return }
+        complain("warning: topic \(topic) is compacted, so a task can replace an unfinished one with its key")
+    }
+
+    /// Nil if the client may not read the topic's settings.
+    package func isCompacted(_ topic: String) throws -> Bool? {
+        try configs(of: .topic(topic)).map { configs in
+            configs.contains { $0.name == "cleanup.policy" && $0.value?.contains("compact") == true }
+        }
+    }
+
+    /// Discards the state of these partitions' tasks. The group must have no members.
+    package func reset(_ group: String, to offsets: [(TopicPartition, Int64)]) throws {
+        try session.allow(.destructive)
+        try create(group, at: offsets)
+    }
+
+    package func create(_ group: String, at offsets: [(TopicPartition, Int64)]) throws {
+        if let error = try setOffsets(of: group, to: offsets) {
+            throw Failure.failed(queueProblem(group, error))
+        }
+    }
+
+    /// Creates the group if necessary.
+    package func setOffsets(of group: String, to offsets: [(TopicPartition, Int64)]) throws -> ClientError? {
+        let request = AdminRequests.alterShareGroupOffsets(of: group, to: offsets)
+        let response = try groups.session.call(request, to: .group(group.exact))
+        let results =
+            [(response.errorCode, response.errorMessage)]
+            + response.responses.flatMap(\.partitions).map { ($0.errorCode, $0.errorMessage) }
+        return results.first { $0.0 != 0 }.map { .broker(.of($0.0), $0.1) }
+    }
+
+    /// Deletes a group that this command has created, which needs no confirmation.
+    package func deleteOwn(_ group: String) throws -> Bool {
+        session.waiveConfirmation()
+        return try groups.operations.delete(group) == .none
+    }
+
+    private func configs(of target: ConfigTarget) throws -> [(name: String, value: String?, isDefault: Bool)]?
+    {
+        var resource = DescribeConfigsRequest.DescribeConfigsResource()
+        (resource.resourceType, resource.resourceName) = (target.resource.kind.rawValue, target.resource.name)
+        resource.configurationKeys = nil
+        var request = DescribeConfigsRequest()
+        request.resources = [resource]
+        guard let result = try session.call(request, to: .any).results.first,
+            !ErrorCode.of(result.errorCode).isAuthorizationFailure
+        else { return nil }
+        try requireSuccess(result.errorCode, result.errorMessage)
+        return result.configs.map { ($0.name, $0.value, $0.configSource == ConfigSource.default.rawValue) }
+    }
+
+    private func require(_ code: Int16, _ message: String?, _ group: String) throws {
+        if code != 0 { throw Failure.failed(queueProblem(group, .broker(.of(code), message))) }
+    }
+}
+
+extension ShareClient.Settings {
+    /// With a random member id.
+    package init(group: String, topic: String) {
+        let id = (0..<2).map { _ in String(UInt64.random(in: .min ... .max), radix: 36) }.joined()
+        self.init(group: group, memberID: id, topics: [topic])
+    }
+}

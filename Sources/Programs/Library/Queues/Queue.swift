@@ -1,0 +1,171 @@
+import Admin
+import Client
+import ClientRuntime
+import Logging
+import Messages
+import Records
+import Vocabulary
+
+/// A task queue: a topic that a share group works on (KIP-932). Each task runs at least once.
+///
+/// `needletail queue create` sets one up with retry delays and a dead-letter topic.
+public final class Queue: Sendable {
+    /// One attempt at a task.
+    public struct Delivery: Sendable {
+        /// The task.
+        public let record: ConsumerRecord
+        /// 1 for the first delivery.
+        public let attempt: Int
+    }
+
+    /// A handler throws this to give a task up without further attempts.
+    public struct Rejection: Error {
+        /// Creates the error.
+        public init() {}
+    }
+
+    private let configuration: ClientConfiguration
+    private let topic: String
+    private let group: String
+    private let producer: Producer
+
+    /// Connects in the background. The default group has the topic's name.
+    public init(_ configuration: ClientConfiguration, topic: String, group: String? = nil) throws {
+        try require(TopicName.problem(topic) == nil, TopicName.problem(topic) ?? "")
+        try require(name: group ?? topic, of: "a group's name")
+        var options = Producer.Options()
+        options.linger = .zero
+        (self.configuration, self.topic, self.group, producer) = (
+            configuration, topic, group ?? topic, try Producer(configuration, options: options)
+        )
+    }
+
+    /// Closes the connections of `enqueue`. A worker runs until its task is cancelled.
+    public func close() async { try? await producer.close() }
+
+    /// Adds a task, and waits until it is stored.
+    ///
+    /// No worker gets it before `deliverAt`, a Unix time in milliseconds. Kafka ignores that time.
+    @discardableResult
+    public func enqueue(
+        _ value: [UInt8], key: [UInt8]? = nil, headers: [RecordHeader] = [], deliverAt: Int64? = nil
+    ) async throws -> DeliveryReceipt {
+        try require(
+            (0..<1_000_000_000_000_000_000).contains(deliverAt ?? 0),
+            "deliverAt must be a Unix time in milliseconds")
+        let schedule = deliverAt.map {
+            [
+                RecordHeader(
+                    name: String(decoding: DeliverySchedule.header, as: UTF8.self), value: Array("\($0)".utf8)
+                )
+            ]
+        }
+        return try await producer.send(
+            ProducerRecord(topic: topic, key: key, value: value, headers: headers + (schedule ?? [])))
+    }
+
+    /// Adds a task that is due after a delay.
+    @discardableResult
+    public func enqueue(
+        _ value: [UInt8], key: [UInt8]? = nil, headers: [RecordHeader] = [], after delay: Duration
+    ) async throws -> DeliveryReceipt {
+        let delayMs = Int64(min(1e18, max(0, delay / .milliseconds(1))).rounded(.up))
+        return try await enqueue(
+            value, key: key, headers: headers, deliverAt: wallClock().milliseconds + delayMs)
+    }
+
+    /// Runs `handler` for each task, and renews the task's lock meanwhile. It returns when its own task is cancelled,
+    /// after the handlers have ended.
+    ///
+    /// A handler that returns completes its task. If it throws, the task is retried up to the group's delivery limit.
+    /// A handler is cancelled when its lock is lost, because another worker then gets the task.
+    public func work(concurrency: Int = 1, _ handler: @escaping @Sendable (Delivery) async throws -> Void)
+        async throws
+    {
+        try require((1...10_000).contains(concurrency), "concurrency must be from 1 to 10,000")
+        do { try await startAtOldest() } catch is CancellationError { return }
+        let (access, outcomes) = (try ClusterAccess(configuration), try Inbox<WorkerThread.Message>())
+        let (jobs, continuation) = AsyncStream<WorkerThread.Job>.makeStream()
+        let (settings, result) = (
+            ShareClient.Settings(group: group, memberID: randomID(), topics: [topic]), Promise<Void>()
+        )
+        _ = startThread("nt-worker") {
+            result.complete(
+                with: WorkerThread(access, settings, concurrency: concurrency, outcomes, continuation).run)
+        }
+        await withDiscardingTaskGroup { handlers in
+            for await job in jobs where !Task.isCancelled {
+                handlers.addTask {
+                    try? outcomes.post(.finished(job.serial, await self.outcome(of: job, handler)))
+                }
+            }
+            try? outcomes.post(.stopFetching)
+        }
+        outcomes.close()
+        try await result.valueIgnoringCancellation()
+    }
+
+    /// Nil if the worker's cancellation has ended the handler, which does not count as an attempt.
+    private func outcome(
+        of job: WorkerThread.Job, _ handler: @escaping @Sendable (Delivery) async throws -> Void
+    ) async -> ShareAcknowledgement.Kind? {
+        do {
+            try await run(until: job.lockLoss) { try await handler(job.delivery) }.result.get()
+            return .accept
+        } catch is Rejection {
+            return .reject
+        } catch {
+            if Task.isCancelled { return nil }
+            // The error's text could quote the task.
+            configuration.logger.warning(
+                "A task has failed.",
+                metadata: [
+                    "partition": "\(job.delivery.record.partition)",
+                    "offset": "\(job.delivery.record.offset)", "attempt": "\(job.delivery.attempt)",
+                    "error": "\(type(of: error))",
+                ])
+            return .release
+        }
+    }
+
+    /// By default, a new share group would skip the tasks that were enqueued before its first fetch.
+    private func startAtOldest() async throws {
+        let name = "share.auto.offset.reset"
+        try await Admin(configuration).run(about: group) {
+            [group, topic, logger = configuration.logger] connection in
+            func isSet(at route: AdminRoute) throws -> Bool {
+                try connection.call(
+                    AdminRequests.describeConfigs(AdminRequests.groupResource, [group]), to: route
+                ).results.contains { result in
+                    try ClientError.check(result.errorCode, result.errorMessage)
+                    // 8 is the source of a group's own values.
+                    return result.configs.contains { $0.name == name && $0.configSource == 8 }
+                }
+            }
+            do {
+                if try isSet(at: .controller) { return }
+                try connection.alter(AdminRequests.alterGroupConfigs(group, set: [(name, "earliest")]))
+                try connection.retrying {
+                    guard try connection.runningBrokers.allSatisfy({ try isSet(at: .broker($0)) }) else {
+                        throw ClientError.timedOut
+                    }
+                }
+                logger.notice(
+                    "Set a new queue to start at its oldest task. Without a dead-letter topic, tasks that keep failing are dropped; 'needletail queue create' adds one.",
+                    metadata: ["topic": "\(topic)"])
+            } catch let error
+                where NeedletailError(error).code == Int(ErrorCode.groupAuthorizationFailed.rawValue)
+            {
+                let known = try connection.call(QueuePartition.request(for: [group]), to: .group(group.exact))
+                    .groups.flatMap(QueuePartition.all)
+                guard known.contains(where: { $0.place.topic == topic && $0.startOffset != nil }) else {
+                    throw NeedletailError(
+                        error,
+                        about:
+                            "cannot make the group start at the oldest task; run 'needletail queue create' first"
+                    )
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import Admin
+import Client
+import ClientRuntime
+import Vocabulary
+import Wire
+
+/// Runs the admin operations on one of the library's threads.
+final class ThreadConnection: MetadataConnection {
+    var coordinators: [AdminRoute: BrokerID]? = [:]
+    var retryMs: Int64
+    /// Called during every wait, and throws to end the operation.
+    var checkCancellation: () throws -> Void = {}
+    private let driver: SocketDriver<AdminClient>
+    private let wakeup: Wakeup?
+    private var wasWoken: Bool = false
+    private var abandoned: [Int] = []
+
+    private static let pauseMs: Int64 = 100
+
+    init(_ access: ClusterAccess, wakeup: Wakeup?) {
+        driver = SocketDriver(AdminClient(access.settings), tls: access.tls, wakeup: wakeup)
+        (retryMs, self.wakeup) = (access.settings.requestTimeoutMs, wakeup)
+    }
+
+    private var cluster: Cluster { driver.machines[0].cluster }
+    var view: ClusterView { cluster.view }
+    var currentTime: Instant { now() }
+    var lostRequestCount: Int { cluster.lostRequestCount }
+
+    @discardableResult
+    func refresh(topics: [String]?) throws -> ClusterView {
+        let limit = now().adding(milliseconds: cluster.settings.requestTimeoutMs)
+        // A request that is on its way may lack these topics.
+        let age = cluster.viewAge + (cluster.isFetchingMetadata ? 2 : 1)
+        driver.with(0) { client, _ in client.cluster.followOnly(topics) }
+        while cluster.viewAge < age {
+            guard now() < limit else {
+                throw ClientError.unreachable(
+                    cluster.unreachable ?? "no broker responds; check servers, tls and sasl")
+            }
+            if !cluster.isFetchingMetadata { driver.with(0) { client, _ in client.refresh() } }
+            try poll(until: limit)
+        }
+        return view
+    }
+
+    func exchange<Request: RequestMessage>(
+        _ calls: [(MessageCall<Request>, Cluster.Target)], withinMs: Int64?
+    ) throws -> [Result<Request.Response, ClientError>] {
+        if cluster.viewAge == 0 { try refresh(topics: []) }
+        try checkCancellation()
+        let limit = withinMs.map(now().adding(milliseconds:)) ?? .distantFuture
+        let tokens = driver.with(0) { client, now in
+            abandoned.removeAll { client.take($0) != nil }
+            return calls.map { client.ask($0, of: $1, at: now) }
+        }
+        var answers: [Int: Result<AdminClient.Answer, ClientError>] = [:]
+        defer { abandoned += tokens.filter { answers[$0] == nil } }
+        while true {
+            driver.perform(0) { client, _ in
+                for token in tokens where answers[token] == nil { answers[token] = client.take(token) }
+                return []
+            }
+            if answers.count == tokens.count || now() >= limit { break }
+            try poll(until: limit)
+        }
+        return tokens.map { token in
+            Result { () throws(ClientError) in
+                try (answers[token] ?? .failure(.timedOut)).get().read(as: Request.Response.self)
+            }
+        }
+    }
+
+    func prepareRetry() throws {
+        driver.with(0) { client, _ in client.refresh() }
+        let limit = now().adding(milliseconds: Self.pauseMs)
+        while now() < limit { try poll(until: limit) }
+    }
+
+    /// Returns at once if the thread was woken during an operation.
+    func idle(until limit: Instant = .distantFuture) {
+        if !Swift.exchange(&wasWoken, with: false) { driver.turn(until: limit, clearing: wakeup) }
+    }
+
+    private func poll(until limit: Instant) throws {
+        if driver.turn(until: min(limit, now().adding(milliseconds: Self.pauseMs)), clearing: wakeup) {
+            wasWoken = true
+        }
+        try checkCancellation()
+        if cluster.viewAge == 0, let refusal = driver.takeRefusal(cluster) { throw refusal }
+    }
+}

@@ -1,0 +1,100 @@
+package import Client
+package import Messages
+import Records
+package import Vocabulary
+
+/// The requests that copy records.
+package enum MirrorRequests {
+    package static let latest: Int64 = -1
+    package static let earliest: Int64 = -2
+    private static let partitionBytesMax: Int32 = 4 << 20
+
+    package static func listOffsets(_ places: [TopicPartition], at timestamp: Int64) -> MessageCall<
+        ListOffsetsRequest
+    > {
+        MessageCall(ListOffsetsRequest(places, at: timestamp), versionMin: 1, versionMax: 7)
+    }
+
+    /// Reads committed records only, so every transaction in the response is decided. Topic ids keep it from reading
+    /// a topic that was re-created under the same name.
+    static func fetch(
+        _ copies: [PartitionCopy], fromSource view: ClusterView?, waitMs: Int32, bytesMax: Int32
+    )
+        -> MessageCall<FetchRequest>
+    {
+        var request = FetchRequest()
+        (request.replicaId, request.isolationLevel, request.sessionEpoch) = (-1, 1, -1)
+        (request.maxWaitMs, request.minBytes, request.maxBytes) = (waitMs, 1, bytesMax)
+        for copy in copies {
+            if request.topics.last?.topic != copy.place.topic {
+                var topic = FetchRequest.FetchTopic()
+                (topic.topic, topic.topicId) = (
+                    copy.place.topic, view == nil ? copy.topic.targetID : copy.topic.sourceID
+                )
+                request.topics.append(topic)
+            }
+            var partition = FetchRequest.FetchPartition()
+            (partition.partition, partition.fetchOffset) = (copy.place.partition, copy.fetchOffset)
+            // Brokers too old for topic ids may report a stale epoch during a reassignment (KAFKA-9212).
+            if copy.topic.sourceID != .zero {
+                partition.currentLeaderEpoch = view?[copy.place]?.leaderEpoch.value ?? -1
+            }
+            (partition.lastFetchedEpoch, partition.partitionMaxBytes) = (
+                copy.lastSourceEpoch, partitionBytesMax
+            )
+            request.topics[request.topics.count - 1].partitions.append(partition)
+        }
+        return MessageCall(
+            request, versionMin: 4, versionMax: request.topics.contains { $0.topicId == .zero } ? 12 : 13
+        ) { request, version in
+            guard version < 12 else { return }
+            for topic in request.topics.indices {
+                for index in request.topics[topic].partitions.indices {
+                    request.topics[topic].partitions[index].lastFetchedEpoch = -1
+                }
+            }
+        }
+    }
+
+    /// Reads the one batch at or after `offset`: a broker returns the first batch whatever the size limit (KIP-74).
+    package static func fetchBatch(of place: TopicPartition, at offset: Int64, isCommittedOnly: Bool)
+        -> MessageCall<FetchRequest>
+    {
+        var (request, topic) = (FetchRequest(), FetchRequest.FetchTopic())
+        var partition = FetchRequest.FetchPartition()
+        (partition.partition, partition.fetchOffset, partition.partitionMaxBytes) = (
+            place.partition, offset, 1
+        )
+        (topic.topic, topic.partitions) = (place.topic, [partition])
+        (request.replicaId, request.isolationLevel, request.sessionEpoch) = (-1, isCommittedOnly ? 1 : 0, -1)
+        (request.maxWaitMs, request.minBytes, request.maxBytes, request.topics) = (0, 0, 1, [topic])
+        return MessageCall(request, versionMin: 4, versionMax: 12)
+    }
+
+    package static func produce(
+        _ runs: [(topic: String, id: TopicID, partition: Int32, bytes: [UInt8])], timeoutMs: Int64
+    )
+        -> ProduceCall
+    {
+        var topics: [ProduceCall.Topic] = []
+        for run in runs {
+            if topics.last?.id != run.id {
+                topics.append(ProduceCall.Topic(name: run.topic, id: run.id, parts: []))
+            }
+            topics[topics.count - 1].parts.append(ProduceCall.Part(index: run.partition, records: run.bytes))
+        }
+        // The broker's error says more than a timeout of the connection.
+        return ProduceCall(acks: -1, timeoutMs: Int32(clamping: timeoutMs * 3 / 4), topics: topics)
+    }
+}
+
+extension FetchedChunk {
+    package init(_ data: FetchResponse.PartitionData, of place: TopicPartition, from offset: Int64) {
+        self.init(
+            place: place, bytes: data.records ?? [], from: Offset(offset), before: nil,
+            highWatermark: Offset(data.highWatermark),
+            aborted: (data.abortedTransactions ?? []).map {
+                .init(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
+            })
+    }
+}

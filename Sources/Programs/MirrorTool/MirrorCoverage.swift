@@ -1,0 +1,84 @@
+import Admin
+import Client
+import CommandSupport
+import Messages
+import Metadata
+import MirrorCopy
+import Vocabulary
+
+/// Names what a mirror cannot see or cannot copy. These are only warnings, because a correct move can have any of them.
+struct MirrorCoverage {
+    private let source: MirrorCluster
+    private let target: MirrorCluster
+    private let report: MirrorReport
+
+    init(_ link: MirrorLink, report: MirrorReport) {
+        (source, target, self.report) = (
+            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), report
+        )
+    }
+
+    /// Lists omit what the user may not describe, but a request for a name is refused even if it does not exist.
+    /// So this tries a random name, and each name that an ACL denies.
+    func checkVisibility(topics: NameFilter, groups: NameFilter?) throws {
+        let denials = try MirrorACLs(source.link, report: report).sourceDenials()
+        let random = "needletail-mirror-\(UInt64.random(in: 0 ... .max))"
+        func check(_ type: ACLResourceType, _ filter: NameFilter, isHidden: (String) throws -> Bool) throws {
+            let noun = type == .topic ? "topic" : "group"
+            let isOpenEnded = filter.isOpenEnded
+            if isOpenEnded, try isHidden(random) {
+                return report.notCopied(
+                    "the mirror's user may not describe every \(noun) on the source, and those that it cannot see "
+                        + "are not copied; allow it to describe the \(noun) '*', or name each \(noun)")
+            }
+            let denied = denials.filter { $0.resourceType == type }.map(\.resourceName)
+            for name in Set(denied + filter.plainNames.map(\.exact)).sorted().map(\.text)
+            where try name != "*" && filter.selects(name) && isHidden(name) {
+                report.notCopied(
+                    "the mirror's user may not describe \(noun) \(name) on the source, so it is not copied")
+            }
+        }
+        try report.tolerating("hidden topics and groups were not looked for") {
+            try check(.topic, topics, isHidden: isHiddenTopic)
+            if let groups { try check(.group, groups, isHidden: isHiddenGroup) }
+        }
+    }
+
+    private func isHiddenTopic(_ name: String) throws -> Bool {
+        var (request, topic) = (MetadataRequest(), MetadataRequest.MetadataRequestTopic())
+        topic.name = name
+        (request.topics, request.allowAutoTopicCreation) = ([topic], false)
+        return try source.call(request, versions: 4...12).topics.first?.errorCode
+            == ErrorCode.topicAuthorizationFailed.rawValue
+    }
+
+    /// Any broker will do: it checks the permission before it says that it is not the coordinator.
+    private func isHiddenGroup(_ name: String) throws -> Bool {
+        var request = OffsetFetchRequest()
+        (request.groupId, request.topics) = (name, [])
+        return try source.call(request, versions: 2...7).errorCode
+            == ErrorCode.groupAuthorizationFailed.rawValue
+    }
+
+    /// Their passwords cannot be read.
+    func checkUsers() throws {
+        func users(_ cluster: MirrorCluster) throws -> Set<ExactText> {
+            var request = DescribeUserScramCredentialsRequest()
+            request.users = nil
+            let response = try cluster.call(request)
+            guard response.errorCode == 0 else {
+                let problem = brokerProblem(
+                    .of(response.errorCode), response.errorMessage, needs: "describe on the cluster")
+                throw MirrorError("\(cluster.side.rawValue): \(problem)")
+            }
+            return Set(response.results.filter { $0.errorCode == 0 }.map(\.user.exact))
+        }
+        try report.tolerating("SCRAM users were not compared") {
+            let wanted = try users(source)
+            if wanted.isEmpty { return }
+            for user in try wanted.subtracting(users(target)).sorted() {
+                report.notCopied("SCRAM user '\(user.text)' cannot be copied; create it on the target")
+            }
+        }
+    }
+}

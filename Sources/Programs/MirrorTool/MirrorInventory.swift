@@ -1,0 +1,192 @@
+import Admin
+import Client
+import CommandSupport
+import Metadata
+import MirrorCopy
+import Vocabulary
+
+/// The selected topics of both clusters, each with its state.
+struct MirrorInventory {
+    enum State: Equatable {
+        /// Only the source has it.
+        case new
+        case mirroring
+        case promoted
+        /// It cannot be mirrored, for this reason.
+        case refused(String)
+
+        var word: String {
+            switch self {
+            case .new: "new"
+            case .mirroring: "mirroring"
+            case .promoted: "promoted"
+            case .refused: "refused"
+            }
+        }
+    }
+
+    struct Topic {
+        let name: String
+        /// Nil if that cluster has no such topic, or was not asked.
+        let source: ClusterView.Topic?
+        let target: ClusterView.Topic?
+        let sourceConfigs: [String: MirrorCluster.Config]
+        let targetConfigs: [String: MirrorCluster.Config]
+        /// The value that `mirror.source` must have.
+        let origin: String
+        /// The target's topic is or was a mirror of the source cluster.
+        let hasSameSourceCluster: Bool
+        var state: State = .new
+
+        var isMirror: Bool { targetConfigs[MirrorConfig.source] != nil }
+
+        /// The target's topic is or was a copy of an earlier topic of this name.
+        var isRecreated: Bool {
+            guard source != nil, hasSameSourceCluster, let stored = MirrorInventory.origin(in: targetConfigs)
+            else { return false }
+            // A source that had no topic ids may have been upgraded since.
+            return stored != origin && !stored.hasSuffix("/")
+        }
+
+        /// On either cluster.
+        var isCompacted: Bool { Self.compacts(sourceConfigs) || Self.compacts(targetConfigs) }
+
+        private static func compacts(_ configs: [String: MirrorCluster.Config]) -> Bool {
+            ConfigDefinition.list(configs["cleanup.policy"]?.value ?? "").contains("compact")
+        }
+
+        /// - Parameter view: `source` or `target`.
+        func places(in view: ClusterView.Topic?) -> [TopicPartition] {
+            (0..<Int32(view?.partitions.count ?? 0)).map { TopicPartition(topic: name, partition: $0) }
+        }
+
+        var lacksPartitions: Bool {
+            state == .mirroring && source?.partitions.count ?? 0 > target!.partitions.count
+        }
+
+        var refusal: String? {
+            guard case .refused(let reason) = state else { return nil }
+            return "topic \(name): \(reason)"
+        }
+
+        var mirrored: MirroredTopic? {
+            guard state == .mirroring, let source, let target else { return nil }
+            return MirroredTopic(
+                name: name, sourceID: source.id, targetID: target.id,
+                partitionCount: min(source.partitions.count, target.partitions.count),
+                tombstoneRetentionMs: Self.compacts(sourceConfigs)
+                    ? sourceConfigs["delete.retention.ms"].flatMap { Int64($0.value) } ?? .max : nil)
+        }
+
+    }
+
+    /// Sorted by name.
+    let topics: [Topic]
+
+    /// Kafka's own state, also where its Metadata does not call it internal.
+    private static let internalNames: Set<String> = [
+        "__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata",
+        "__cluster_metadata",
+    ]
+
+    init(_ link: MirrorLink, selecting filter: NameFilter) throws {
+        let (source, target) = (
+            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target)
+        )
+        func selected(_ view: ClusterView) -> [String] {
+            view.sortedTopics.filter {
+                !$0.topic.isInternal && !Self.internalNames.contains($0.name) && filter.selects($0.name)
+            }.map(\.name)
+        }
+        let sourceView = link.hasSource ? try source.metadata() : ClusterView()
+        let targetView = try target.metadata()
+        if link.hasSource, sourceView.clusterID == targetView.clusterID,
+            sourceView.brokers == targetView.brokers
+        {
+            throw MirrorError(
+                "the source and the target are the same cluster; --from names the old one, and --bootstrap the new one"
+            )
+        }
+        let sourceConfigs = link.hasSource ? try source.configs(of: selected(sourceView)) : [:]
+        let targetConfigs = try target.configs(of: selected(targetView))
+        if let id = targetView.clusterID, id != sourceView.clusterID,
+            let name = sourceConfigs.filter({
+                $0.value[MirrorConfig.source]?.value.hasPrefix(id + "/") == true
+            }).keys.min()
+        {
+            throw MirrorError(
+                "the source's topic \(name.text) is a mirror of the target; are --from and --bootstrap swapped?"
+            )
+        }
+        let cluster = sourceView.clusterID ?? ""
+        topics = Set(sourceConfigs.keys).union(targetConfigs.keys).sorted().compactMap { name in
+            let from = sourceConfigs[name] == nil ? nil : sourceView.topics[name]
+            var topic = Topic(
+                name: name.text, source: from,
+                target: targetConfigs[name] == nil ? nil : targetView.topics[name],
+                sourceConfigs: sourceConfigs[name] ?? [:], targetConfigs: targetConfigs[name] ?? [:],
+                origin: "\(cluster)/\(from.flatMap { $0.id == .zero ? nil : "\($0.id)" } ?? "")",
+                hasSameSourceCluster: Self.origin(in: targetConfigs[name] ?? [:])?.hasPrefix(cluster + "/")
+                    ?? false)
+            guard let state = Self.state(of: topic, hasSource: link.hasSource) else {
+                return nil
+            }
+            topic.state = state
+            return topic
+        }
+    }
+
+    /// Waits until the target shows the topics and partitions that were just created.
+    /// - Parameter failedCount: how many new topics were not created.
+    static func settled(_ link: MirrorLink, selecting filter: NameFilter, failedCount: Int) throws
+        -> MirrorInventory
+    {
+        for _ in 0..<10 {
+            let inventory = try MirrorInventory(link, selecting: filter)
+            if inventory.topics.count(where: { $0.state == .new || $0.lacksPartitions }) <= failedCount {
+                return inventory
+            }
+            try link.wait(milliseconds: 200)
+        }
+        return try MirrorInventory(link, selecting: filter)
+    }
+
+    private static func origin(in configs: [String: MirrorCluster.Config]) -> String? {
+        (configs[MirrorConfig.source] ?? configs[MirrorConfig.promoted])?.value
+    }
+
+    /// - Returns: nil for a topic that has nothing to do with this source.
+    private static func state(of topic: Topic, hasSource: Bool) -> State? {
+        let stored = origin(in: topic.targetConfigs)
+        guard hasSource else { return stored == nil ? nil : topic.isMirror ? .mirroring : .promoted }
+        let isOfCluster = topic.hasSameSourceCluster
+        if isOfCluster, !topic.isMirror { return .promoted }
+        guard let source = topic.source else {
+            return isOfCluster
+                ? .refused("the source no longer has it; delete it on the target, or promote it with --force")
+                : nil
+        }
+        if source.partitions.isEmpty {
+            return .refused("the source does not describe its partitions (\(source.error.name))")
+        }
+        guard let target = topic.target else { return .new }
+        guard isOfCluster else {
+            let what = topic.isMirror ? "a mirror of another cluster" : "other data"
+            return .refused(
+                "the target has a topic of that name with \(what); check the addresses, then skip it with --exclude-topic or delete it on the target"
+            )
+        }
+        if topic.isRecreated {
+            return .refused(
+                "it was deleted and re-created on the source; delete it on the target to copy the new one")
+        }
+        if target.partitions.count > source.partitions.count {
+            return .refused(
+                "it has more partitions on the target than on the source; add them on the source, or delete it on the target"
+            )
+        }
+        return .mirroring
+    }
+
+    var mirrored: [MirroredTopic] { topics.compactMap(\.mirrored) }
+}

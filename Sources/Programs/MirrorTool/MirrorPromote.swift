@@ -1,0 +1,297 @@
+import Admin
+import ArgumentParser
+import Client
+import ClientRuntime
+import CommandSupport
+import Messages
+import Metadata
+import MirrorCopy
+import Records
+import Vocabulary
+
+struct MirrorPromote: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "promote", abstract: "End mirroring, and make topics writable.",
+        discussion: """
+            Stop the topics' producers and consumers on the source first. This command copies the last records and \
+            group offsets, and refuses if the source still changes. It ends by comparing the clusters again. A \
+            promotion cannot be undone.
+
+            Examples:
+              needletail mirror promote --all --from kafka:9092
+              needletail mirror promote orders 'payments.*' --from kafka:9092 --dry-run
+              needletail mirror promote --all --force
+            """)
+
+    @Argument(help: ArgumentHelp("The topics to promote.", valueName: "regex")) var topics: [String] = []
+    @Flag(help: "Promote all mirrored topics.") var all: Bool = false
+    @Option(help: ArgumentHelp("Leave these topics as they are. May be repeated.", valueName: "regex"))
+    var excludeTopic: [String] = []
+    @OptionGroup var source: SourceOptions
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var groups: MirrorGroupOptions
+
+    @Option(
+        help: ArgumentHelp(
+            "Accept that this topic config differs from the source's. May be repeated.", valueName: "name"))
+    var excludeConfig: [String] = []
+
+    @Flag(help: "Do not compare ACLs.") var noAcls: Bool = false
+
+    @Option(help: ArgumentHelp("How long the source must have no new records or commits.", valueName: "time"))
+    var quietFor: TimeSpan = TimeSpan(milliseconds: 5000)
+
+    @Flag(
+        help:
+            "Promote in spite of problems, and give up what was not copied. Omit --from if the source is lost."
+    )
+    var force: Bool = false
+
+    @Flag(help: "Copy and check everything, but do not promote.") var dryRun: Bool = false
+
+    func validate() throws {
+        guard topics.isEmpty == all else { throw ValidationError("Name the topics, or pass --all.") }
+        guard force || source.isGiven else {
+            throw ValidationError(
+                "Name the source cluster with --from HOST:PORT, or pass --force if it is lost.")
+        }
+        if quietFor.milliseconds < 2000 { throw ValidationError("--quiet-for must be at least 2s.") }
+        _ = try NameFilter(included: topics, excluded: excludeTopic)
+    }
+
+    func run() throws {
+        try connection.target().allow(force && !dryRun ? .destructive : .change)
+        try runMirrorCommand {
+            let link = try MirrorLink(source: source, target: connection)
+            try link.connect()
+            let filter = try NameFilter(included: topics, excluded: excludeTopic)
+            var inventory = try MirrorInventory(link, selecting: filter)
+            let known = inventory.topics.filter { link.hasSource ? $0.hasSameSourceCluster : true }
+            let mirror = link.hasSource ? "mirror of this source" : "mirrored topic"
+            if let pattern = filter.unmatched(by: known.map(\.name)).first {
+                throw MirrorError("no \(mirror) matches '\(pattern)'")
+            }
+            if known.isEmpty {
+                throw MirrorError("the target has no \(mirror); run 'needletail mirror --from' first")
+            }
+            let report = MirrorReport()
+            let groups = try groups.filter().map { MirrorGroups(link, selecting: $0) }
+            let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
+            let comparison = MirrorComparison(link, topics: topics, groups: groups, report: report)
+            var (ends, positions): ([TopicPartition: Int64], MirrorComparison.Positions) = ([:], [:])
+            if link.hasSource {
+                try MirrorCoverage(link, report: report).checkVisibility(
+                    topics: filter, groups: groups?.filter)
+                try copyRecords(link, &inventory, filter, topics, comparison, report)
+                ends = link.copiedEnds
+                positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, report)
+            } else if known.contains(where: \.isMirror) {
+                report.warnOnce(
+                    "without the source, nothing is compared: its newest records may be missing, a transaction may "
+                        + "be present in only some partitions, consumers repeat the records after their last copied "
+                        + "commit, and quotas and group configs, including dead-letter topics, are not copied"
+                )
+            }
+            let mirrors = known.filter(\.isMirror)
+            let clusters = Set(
+                mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
+            if all, clusters.count > 1 {
+                throw MirrorError(
+                    "the mirrors have \(clusters.count) source clusters; name the topics instead of --all")
+            }
+            for topic in inventory.topics where topic.state == .promoted {
+                print("\(topic.name) is already promoted")
+            }
+            if dryRun {
+                if link.hasSource { try compareSecurity(link, report) }
+                return mirrors.forEach { print("would promote \($0.name)") }
+            }
+            link.copy([])
+            try promote(mirrors, MirrorCluster(link: link, side: .target))
+            guard link.hasSource else { return }
+            try MirrorSettings(link, report: report).copy(
+                groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))
+            try compareSecurity(link, report)
+            if force { return }
+            try comparison.checkLast(filter, ends: ends, copied: positions)
+            if !report.problems.isEmpty {
+                throw MirrorError("the topics are promoted, but the source changed meanwhile")
+            }
+        }
+    }
+
+    private func compareSecurity(_ link: MirrorLink, _ report: MirrorReport) throws {
+        if !noAcls { try MirrorACLs(link, report: report).compare() }
+        try MirrorCoverage(link, report: report).checkUsers()
+    }
+
+    private func requireNoProblems(_ report: MirrorReport) throws {
+        if !report.problems.isEmpty, !force { throw MirrorError("nothing was promoted") }
+    }
+
+    private func copyRecords(
+        _ link: MirrorLink, _ inventory: inout MirrorInventory, _ filter: NameFilter, _ topics: MirrorTopics,
+        _ comparison: MirrorComparison, _ report: MirrorReport
+    ) throws {
+        if try topics.addPartitions(to: inventory.topics) {
+            inventory = try MirrorInventory.settled(
+                link, selecting: filter, failedCount: inventory.topics.count { $0.state == .new })
+        }
+        try comparison.checkMirrors(inventory)
+        try comparison.checkPromoted(inventory.topics.filter { $0.state == .promoted })
+        try requireNoProblems(report)
+        link.copy(inventory.mirrored)
+        try link.catchUp(every: 5000) { report.progress(link.copier, groupCount: 0) }
+        report.problems(of: link.copier.copies)
+        try requireNoProblems(report)
+    }
+
+    /// Copies the groups' positions, and checks that the source does not change during `--quiet-for`.
+    /// - Returns: the source's positions.
+    private func awaitQuiet(
+        _ link: MirrorLink, upTo ends: [TopicPartition: Int64], _ filter: NameFilter, _ topics: MirrorTopics,
+        _ groups: MirrorGroups?, _ comparison: MirrorComparison, _ report: MirrorReport
+    ) throws -> MirrorComparison.Positions {
+        if ends.isEmpty { return try comparison.positions(at: .source) }
+        let before = try groups?.copy(upTo: ends, isFinal: true) ?? []
+        let queues = groups.map { MirrorQueues(link, groups: $0) }
+        let queuesBefore = try queues?.copy(upTo: ends) ?? []
+        let positions = try comparison.positions(at: .source)
+        try link.wait(milliseconds: quietFor.milliseconds)
+        let inventory = try MirrorInventory(link, selecting: filter)
+        try comparison.checkMirrors(inventory)
+        report.problems(of: link.copier.copies)
+        try requireNoProblems(report)
+        // Only --force gets here after a topic was deleted or re-created.
+        let mirrored = Set(inventory.mirrored.map(\.name))
+        let places = ends.keys.filter { mirrored.contains($0.topic) }.sorted()
+        try topics.trim(inventory)
+        let after = try groups?.copy(upTo: ends, isFinal: true) ?? []
+        let queuesAfter = try queues?.copy(upTo: ends) ?? []
+        let sourceEnds = try MirrorCluster(link: link, side: .source).offsets(of: places)
+        for name in Set(sourceEnds.filter { $0.value != ends[$0.key] }.map(\.key.topic)).sorted() {
+            report.problem(
+                "topic \(name) has new records or an open transaction on the source; stop its producers")
+        }
+        let starts = try [MirrorCopier.Side.source, .target].map {
+            try MirrorCluster(link: link, side: $0).offsets(of: places, at: MirrorRequests.earliest)
+        }
+        for place in places where starts[1][place]! > starts[0][place]! {
+            report.problem(
+                "\(place): offsets \(starts[0][place]!) to \(starts[1][place]! - 1) were deleted only on the target; "
+                    + "delete the topic there to copy it again, or pass --force")
+        }
+        if groups?.hidesMembers == true {
+            report.warnOnce(
+                "the source does not say which groups have members; make sure that its consumers are stopped")
+        }
+        check(before, after, ends, report)
+        check(queuesBefore, queuesAfter, ends, report)
+        try requireNoProblems(report)
+        return positions
+    }
+
+    private func check(
+        _ before: [MirrorQueues.Queue], _ after: [MirrorQueues.Queue], _ ends: [TopicPartition: Int64],
+        _ report: MirrorReport
+    ) {
+        let earlier = Dictionary(before.map { ($0.name.exact, $0.starts) }) { $1 }
+        for queue in after {
+            let hasTasks = queue.starts.contains { $0.value < ends[$0.key]! }
+            if earlier[queue.name.exact] != queue.starts || queue.hasMembersAtSource && hasTasks {
+                report.problem(
+                    "share group \(queue.name) is still working on the source; stop its workers, or skip it with --exclude-group"
+                )
+            } else if let problem = queue.problem {
+                report.problem(
+                    "share group \(queue.name): \(problem); solve that, or skip it with --exclude-group")
+            } else if queue.repeatedCount > 0 {
+                report.warnOnce(
+                    "share group \(queue.name) continues at its oldest unfinished task, so up to "
+                        + "\(count(Int(queue.repeatedCount), "finished task")) after that will run again")
+            }
+        }
+    }
+
+    private func check(
+        _ before: [MirrorGroups.Group], _ after: [MirrorGroups.Group], _ ends: [TopicPartition: Int64],
+        _ report: MirrorReport
+    ) {
+        let earlier = Dictionary(before.map { ($0.name.exact, $0.offsets.mapValues(\.offset)) }) { $1 }
+        for group in after {
+            let hasMoved = earlier[group.name.exact] != group.offsets.mapValues(\.offset)
+            // Its members may have processed records that they have not committed yet.
+            if hasMoved
+                || group.hasMembersAtSource
+                    && group.offsets.contains(where: { $0.value.offset < ends[$0.key]! })
+            {
+                report.problem(
+                    "group \(group.name) is still consuming on the source; stop its consumers, or skip it with --exclude-group"
+                )
+            } else if let problem = group.problem {
+                report.problem("group \(group.name): \(problem); solve that, or skip it with --exclude-group")
+            } else if let place = group.aheadOnTarget.min(), !group.wasJoinedOnTarget {
+                report.problem(
+                    "group \(group.name) has a later offset in \(place) on the target than on the source; "
+                        + "delete the group on the target to copy it again, or keep that offset with --exclude-group"
+                )
+            } else if group.hasMembersAtSource {
+                report.warnOnce(
+                    "group \(group.name) still has members on the source, which will not see new records")
+            }
+        }
+    }
+
+    private func promote(_ mirrors: [MirrorInventory.Topic], _ target: MirrorCluster) throws {
+        for batch in mirrors.chunks(of: MirrorCluster.itemsPerRequest) {
+            var request = IncrementalAlterConfigsRequest()
+            request.resources = batch.flatMap { topic in
+                let origin = topic.targetConfigs[MirrorConfig.source]!.value
+                return AdminRequests.alterTopicConfigs(
+                    topic.name, set: [(MirrorConfig.promoted, origin)], delete: [MirrorConfig.source]
+                ).resources
+            }
+            for result in try target.call(request).responses where result.errorCode != 0 {
+                let problem = brokerProblem(
+                    .of(result.errorCode), result.errorMessage, needs: "alter-configs on the topic")
+                throw MirrorError("topic \(result.resourceName): \(problem)")
+            }
+            try awaitWritable(batch, target)
+            for topic in batch { print("promoted \(topic.name)") }
+        }
+    }
+
+    /// A producer does not retry a read-only topic's error, so each leader must know of the promotion before clients
+    /// start. The probe is a mirrored batch at an offset that no log has, which both kinds of topic refuse.
+    private func awaitWritable(_ topics: [MirrorInventory.Topic], _ target: MirrorCluster) throws {
+        var probe = MirrorRun(at: 1 << 61)
+        probe.skip(to: probe.start + 1)
+        let ids = Dictionary(uniqueKeysWithValues: topics.map { ($0.name, $0.target!.id) })
+        let places = topics.flatMap { topic in
+            topic.target!.partitions.indices.map { TopicPartition(topic: topic.name, partition: Int32($0)) }
+        }
+        try target.retrying {
+            let view = try target.metadata()
+            // A leader that is elected later has the new config.
+            let calls = try target.byLeader(places.filter { view[$0]?.leader ?? .none != .none }, view).map {
+                leader, places in
+                let runs = places.map {
+                    (topic: $0.topic, id: ids[$0.topic]!, partition: $0.partition, bytes: probe.bytes)
+                }
+                return (
+                    call: MirrorRequests.produce(runs, timeoutMs: target.link.timeoutMs) as any ClientCall,
+                    to: Cluster.Target.broker(leader)
+                )
+            }
+            for result in try target.link.send(calls, at: .target) {
+                let codes = try result.get().read(as: ProduceResponse.self).responses.flatMap(
+                    \.partitionResponses
+                ).map(\.errorCode)
+                if codes.contains(ErrorCode.offsetOutOfRange.rawValue) {
+                    throw ClientError.broker(
+                        .leaderNotAvailable, "the topics are promoted, but a leader does not know it yet")
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+import Admin
+import Client
+import ClientRuntime
+import CommandSupport
+import Messages
+import MirrorCopy
+import Vocabulary
+import Wire
+
+/// Copies the positions of share groups. No API exposes the state of single tasks, so the target delivers
+/// everything from the oldest unfinished task on.
+final class MirrorQueues {
+    struct Queue {
+        let name: String
+        let hasMembersAtSource: Bool
+        /// The source's oldest unfinished task in each mirrored partition.
+        let starts: [TopicPartition: Int64]
+        /// Offsets after these that the source has finished.
+        let repeatedCount: Int64
+        /// Why the target's position is not up to date.
+        var problem: String?
+    }
+
+    private let source: MirrorCluster
+    private let target: MirrorCluster
+    private let groups: MirrorGroups
+
+    init(_ link: MirrorLink, groups: MirrorGroups) {
+        (source, target, self.groups) = (
+            MirrorCluster(link: link, side: .source), MirrorCluster(link: link, side: .target), groups
+        )
+    }
+
+    /// A position on the target never moves back, because its workers may have started.
+    /// - Parameter ends: the partitions to copy positions of, each with the end of its copy.
+    func copy(upTo ends: [TopicPartition: Int64]) throws -> [Queue] {
+        try groups.shareGroups.compactMap { name, hasMembers in
+            let partitions = try self.partitions(of: name, source).filter { ends[$0.place] != nil }
+            var (starts, repeated): ([TopicPartition: Int64], Int64) = ([:], 0)
+            for partition in partitions {
+                guard let start = partition.startOffset else { continue }
+                starts[partition.place] = start
+                let end = partition.endOffset ?? ends[partition.place]!
+                repeated += max(0, end - start - (partition.lag ?? end - start))
+            }
+            if starts.isEmpty { return nil }
+            var queue = Queue(
+                name: name, hasMembersAtSource: hasMembers, starts: starts, repeatedCount: repeated)
+            do { try advance(queue, upTo: ends) } catch let error as MirrorError where !error.isUnreachable {
+                queue.problem = error.message
+            }
+            return queue
+        }
+    }
+
+    /// The start offsets of the source's share groups in either cluster.
+    func positions(at side: MirrorCopier.Side) throws -> MirrorComparison.Positions {
+        var found: MirrorComparison.Positions = [:]
+        for (name, _) in groups.shareGroups {
+            let starts = try partitions(of: name, side == .source ? source : target).compactMap { partition in
+                partition.startOffset.map { (partition.place, MirroredOffset(offset: $0)) }
+            }
+            found[name.exact] = Dictionary(starts) { $1 }
+        }
+        return found
+    }
+
+    private func advance(_ queue: Queue, upTo ends: [TopicPartition: Int64]) throws {
+        let current = Dictionary(try partitions(of: queue.name, target).map { ($0.place, $0.startOffset) }) {
+            $1
+        }
+        let changes = queue.starts.map { ($0.key, min($0.value, ends[$0.key]!)) }.filter { place, offset in
+            offset > (current[place] ?? nil) ?? -1
+        }
+        if !changes.isEmpty { try setOffsets(of: queue, to: changes) }
+        // As after a reset on the source.
+        if let place = queue.starts.filter({ (current[$0.key] ?? nil) ?? -1 > $0.value }).keys.min() {
+            throw MirrorError(
+                "its position in \(place) is later on the target than on the source; unless workers have run "
+                    + "there, delete the group on the target to copy it again")
+        }
+    }
+
+    private func setOffsets(of queue: Queue, to changes: [(TopicPartition, Int64)]) throws {
+        let request = AdminRequests.alterShareGroupOffsets(of: queue.name, to: changes)
+        try target.retrying {
+            let response = try call(request, about: queue.name, target)
+            let results =
+                [(response.errorCode, response.errorMessage)]
+                + response.responses.flatMap(\.partitions).map { ($0.errorCode, $0.errorMessage) }
+            for (code, message) in results where code != 0 { throw ClientError.broker(.of(code), message) }
+        }
+    }
+
+    private func partitions(of group: String, _ cluster: MirrorCluster) throws -> [QueuePartition] {
+        try cluster.retrying {
+            let response = try call(QueuePartition.request(for: [group]), about: group, cluster)
+            guard let found = response.groups.first, found.errorCode != ErrorCode.groupIdNotFound.rawValue
+            else { return [] }
+            // A partition with an error has no start offset, and would look unread.
+            for code in [found.errorCode] + found.topics.flatMap(\.partitions).map(\.errorCode)
+            where code != 0 && code != ErrorCode.unknownTopicOrPartition.rawValue {
+                throw ClientError.broker(.of(code), "share group \(group)")
+            }
+            return QueuePartition.all(in: found)
+        }
+    }
+
+    private func call<Request: RequestMessage>(
+        _ request: Request, about group: String, _ cluster: MirrorCluster
+    ) throws -> Request.Response {
+        let coordinator = try cluster.coordinator(of: group)
+        return try cluster.attempt([(MessageCall(request), .broker(coordinator))])[0].get()
+    }
+}

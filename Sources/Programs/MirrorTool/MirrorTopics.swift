@@ -1,0 +1,244 @@
+import Admin
+import Client
+import ClientRuntime
+import CommandSupport
+import Messages
+import Metadata
+import MirrorCopy
+import Vocabulary
+
+/// Gives the target the source's topics, partition counts, configs and log start offsets.
+final class MirrorTopics {
+    typealias Topic = MirrorInventory.Topic
+
+    private let target: MirrorCluster
+    private let replicationFactor: Int16?
+    private let skippedConfigs: Set<String>
+    private let report: MirrorReport
+    /// What the target's topics inherit from its brokers.
+    private var defaults: [String: String] = [:]
+    private var trimmed: [TopicID: [Int32: Int64]] = [:]
+
+    /// These name the source's brokers, or describe its storage.
+    private static let localPrefixes: [String] = [
+        "leader.replication.", "follower.replication.", "remote.", "local.retention.", "mirror.",
+    ]
+    /// These decide which records a topic accepts and keeps. They are copied also where the source inherits them:
+    /// otherwise a topic that is kept for ever would get the target's default retention.
+    private static let inheritedConfigs: Set<String> = [
+        "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms",
+        "max.compaction.lag.ms",
+        "max.message.bytes", "compression.type", "message.timestamp.type", "message.timestamp.before.max.ms",
+        "message.timestamp.after.max.ms", "min.insync.replicas",
+    ]
+
+    init(
+        _ link: MirrorLink, replicationFactor: Int16? = nil, skippedConfigs: [String] = [],
+        report: MirrorReport
+    ) {
+        target = MirrorCluster(link: link, side: .target)
+        (self.replicationFactor, self.skippedConfigs, self.report) = (
+            replicationFactor, Set(skippedConfigs), report
+        )
+    }
+
+    /// Comes before any advice to delete a topic on the target, which could be the operator's Kafka.
+    func requireMirrorSupport() throws {
+        guard let result = try validateTopic(configs: [(MirrorConfig.source, "probe/")]) else { return }
+        switch ErrorCode.of(result.errorCode) {
+        case .invalidConfig:
+            throw MirrorError(
+                "the target is not Needletail, or is too old for mirror topics; are --from and --bootstrap swapped?"
+            )
+        case .unsupportedVersion:
+            throw MirrorError("the target: \(brokerProblem(.unsupportedVersion, result.errorMessage))")
+        default: break
+        }
+    }
+
+    private func validateTopic(configs: [(name: String, value: String)]) throws -> CreateTopicsResponse
+        .CreatableTopicResult?
+    {
+        let name = "needletail-mirror-\(UInt64.random(in: 0 ... .max))"
+        let request = AdminRequests.createTopics(
+            [name], partitions: 1, replicationFactor: 1, configs: configs, validateOnly: true)
+        return try target.call(request).topics.first
+    }
+
+    // MARK: - Topics and partitions
+
+    /// - Returns: the topics that could not be created, each with its reason.
+    func create(_ topics: [Topic], validateOnly: Bool) throws -> [String] {
+        if topics.isEmpty { return [] }
+        try readDefaults()
+        var problems: [String] = []
+        // One request may create 10,000 partitions.
+        var batches: [[Topic]] = [[]]
+        for topic in topics {
+            let partitions = (batches.last! + [topic]).reduce(0) { $0 + $1.source!.partitions.count }
+            if batches.last!.count == MirrorCluster.itemsPerRequest || partitions > 5000 {
+                batches.append([])
+            }
+            batches[batches.count - 1].append(topic)
+        }
+        for batch in batches where !batch.isEmpty {
+            var request = CreateTopicsRequest()
+            (request.timeoutMs, request.validateOnly) = (
+                Int32(clamping: target.link.timeoutMs / 2), validateOnly
+            )
+            request.topics = batch.map { topic in
+                // During a reassignment a partition has more replicas than usual.
+                let factor =
+                    replicationFactor
+                    ?? Int16(
+                        clamping: topic.source!.partitions.map(\.replicas.count).filter { $0 > 0 }.min() ?? -1
+                    )
+                let configs = wantedConfigs(of: topic).merging([MirrorConfig.source: topic.origin]) { $1 }
+                return AdminRequests.createTopics(
+                    [topic.name], partitions: Int32(topic.source!.partitions.count),
+                    replicationFactor: factor,
+                    configs: configs.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
+                    validateOnly: validateOnly
+                ).topics[0]
+            }
+            for result in try target.call(request).topics {
+                let code = ErrorCode.of(result.errorCode)
+                // The next inventory shows whose topic it is.
+                if code == .none || code == .topicAlreadyExists { continue }
+                let remedy =
+                    code == .invalidReplicationFactor ? " Choose another with --replication-factor." : ""
+                problems.append(
+                    "topic \(result.name): \(brokerProblem(code, result.errorMessage, needs: "create on the topic"))\(remedy)"
+                )
+            }
+        }
+        return problems
+    }
+
+    /// - Returns: whether any topic has grown.
+    func addPartitions(to topics: [Topic]) throws -> Bool {
+        var hasGrown = false
+        for topic in topics where topic.lacksPartitions {
+            let request = AdminRequests.createPartitions(
+                topic.name, count: Int32(topic.source!.partitions.count))
+            for result in try target.call(request).results {
+                // INVALID_PARTITIONS: another process has added them.
+                if result.errorCode == 0 || result.errorCode == ErrorCode.invalidPartitions.rawValue {
+                    hasGrown = true
+                } else {
+                    report.problem(
+                        "topic \(topic.name): cannot add partitions: \(brokerProblem(.of(result.errorCode), result.errorMessage))"
+                    )
+                }
+            }
+        }
+        return hasGrown
+    }
+
+    // MARK: - Configs
+
+    /// What a mirrored topic needs for its configs to match the source's.
+    func configChanges(of topic: Topic) throws -> (set: [(name: String, value: String)], delete: [String]) {
+        if defaults.isEmpty { try readDefaults() }
+        let wanted = wantedConfigs(of: topic)
+        let set = wanted.filter { topic.targetConfigs[$0.key]?.value.exact != $0.value.exact }
+        // What the source does not know is the operator's to set.
+        let delete = topic.targetConfigs.filter { name, config in
+            guard config.isOverride, wanted[name] == nil, isCopied(name),
+                let source = topic.sourceConfigs[name]
+            else { return false }
+            return !source.isOverride && source.value != config.value
+        }
+        return (set.map { ($0.key, $0.value) }, Array(delete.keys))
+    }
+
+    func updateConfigs(of topics: [Topic]) throws {
+        for topic in topics where topic.state == .mirroring {
+            let (set, delete) = try configChanges(of: topic)
+            if set.isEmpty, delete.isEmpty { continue }
+            let request = AdminRequests.alterTopicConfigs(topic.name, set: set, delete: delete)
+            for result in try target.call(request).responses where result.errorCode != 0 {
+                report.problem(
+                    "topic \(topic.name): cannot copy its configs: \(brokerProblem(.of(result.errorCode), result.errorMessage))"
+                )
+            }
+        }
+    }
+
+    private func isCopied(_ name: String) -> Bool {
+        !skippedConfigs.contains(name) && !Self.localPrefixes.contains(where: name.hasPrefix)
+    }
+
+    private func wantedConfigs(of topic: Topic) -> [String: String] {
+        var wanted: [String: String] = [:]
+        for (name, config) in topic.sourceConfigs where isCopied(name) {
+            guard config.isOverride || Self.inheritedConfigs.contains(name) && config.value != defaults[name]
+            else { continue }
+            // Kafka's default of 1 is no decision to weaken the target's.
+            if !config.isOverride, name == "min.insync.replicas", config.value == "1" { continue }
+            do {
+                try ConfigCatalogue.topic.validate(name, config.value)
+                wanted[name] = config.value
+            } catch {
+                report.notCopied("the topic config \(name)=\(config.value) is not copied: \(error.message)")
+            }
+        }
+        return wanted
+    }
+
+    /// The response to a validated creation lists a topic's configs. Without that, every inherited config is copied.
+    private func readDefaults() throws {
+        for config in try validateTopic(configs: [])?.configs ?? [] { defaults[config.name] = config.value }
+    }
+
+    // MARK: - Log start offsets
+
+    /// Deletes the records that the source has deleted.
+    func trim(_ inventory: MirrorInventory) throws {
+        let deletable = Set(inventory.mirrored.map(\.targetID))
+        trimmed = trimmed.filter { deletable.contains($0.key) }
+        var due: [TopicPartition: (id: TopicID, offset: Int64)] = [:]
+        for copy in target.link.copier.copies
+        where deletable.contains(copy.topic.targetID) && !copy.hasDiverged {
+            let offset = min(copy.source?.start ?? 0, copy.copiedEnd ?? 0)
+            if offset > trimmed[copy.topic.targetID]?[copy.place.partition] ?? 0 {
+                due[copy.place] = (copy.topic.targetID, offset)
+            }
+        }
+        if due.isEmpty { return }
+        try target.retrying {
+            let calls = try target.byLeader(Array(due.keys), target.metadata()).map { leader, places in
+                var request = DeleteRecordsRequest()
+                request.timeoutMs = Int32(clamping: target.link.timeoutMs / 2)
+                request.topics = Dictionary(grouping: places, by: \.topic).map { name, places in
+                    var topic = DeleteRecordsRequest.DeleteRecordsTopic()
+                    topic.name = name
+                    topic.partitions = places.map { place in
+                        var partition = DeleteRecordsRequest.DeleteRecordsPartition()
+                        (partition.partitionIndex, partition.offset) = (place.partition, due[place]!.offset)
+                        return partition
+                    }
+                    return topic
+                }
+                return (MessageCall(request), Cluster.Target.broker(leader))
+            }
+            for topic in try target.attempt(calls).flatMap({ try $0.get().topics }) {
+                for part in topic.partitions {
+                    let (place, code) = (
+                        TopicPartition(topic: topic.name, partition: part.partitionIndex),
+                        ErrorCode.of(part.errorCode)
+                    )
+                    guard let (id, offset) = due[place] else { continue }
+                    if code.isRetriable { throw ClientError.broker(code, "\(place)") }
+                    if code == .none {
+                        trimmed[id, default: [:]][place.partition] = offset
+                    } else {
+                        report.problem(
+                            "topic \(topic.name): cannot delete old records: \(brokerProblem(code, nil, needs: "delete on the topic"))"
+                        )
+                    }
+                }
+            }
+        }
+    }
+}

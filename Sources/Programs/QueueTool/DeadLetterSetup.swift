@@ -1,0 +1,44 @@
+import Admin
+import Client
+import CommandSupport
+import Messages
+import Metadata
+import Vocabulary
+
+/// Creates a share group's dead-letter topic.
+struct DeadLetterSetup {
+    let topic: String
+
+    init(group: String, topic: String? = nil) { self.topic = topic ?? group + ".dead" }
+
+    /// The group settings that copy failed tasks there.
+    var groupSettings: [(name: String, value: String)] {
+        [(ShareConfig.deadLetterTopic, topic), (ShareConfig.copiesDeadRecords, "true")]
+    }
+
+    /// Keeps an existing topic if it can take the letters.
+    /// - Parameter source: the queue's topic, whose replication factor and tiering the letters get.
+    /// - Returns: the reason why the group cannot use the topic.
+    func create(for source: String, _ queues: QueueSession) throws -> String? {
+        if let problem = ShareConfig.problem(ofName: topic, prefix: "") { return problem }
+        let partitions = try queues.session.refresh(topics: [source]).topics[source]?
+            .partitions
+        let factor = partitions?.map(\.replicas.count).min().map { Int16(clamping: $0) } ?? -1
+        // A dead task must stay recoverable, so no retention deletes it.
+        var configs: [(name: String, value: String)] =
+            [(ShareConfig.acceptsDeadLetters, "true"), ("cleanup.policy", "delete")]
+            + ["retention.ms", "retention.bytes"].map { ($0, "-1") }
+        let tiering = "remote.storage.enable"
+        if let value = try queues.topicSetting(tiering, of: source) { configs.append((tiering, value)) }
+        let request = AdminRequests.createTopics(
+            [topic], partitions: 1, replicationFactor: factor, configs: configs, validateOnly: false)
+        guard let result = try queues.session.call(request).topics.first else {
+            return "the broker's response names no topic"
+        }
+        switch ErrorCode.of(result.errorCode) {
+        case .none: return nil
+        case .topicAlreadyExists: return try queues.problem(ofDeadLetterTopic: topic, reading: [source])
+        case let code: return topicProblem(topic, code, result.errorMessage)
+        }
+    }
+}

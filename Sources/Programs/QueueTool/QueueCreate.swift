@@ -1,0 +1,156 @@
+import Admin
+import ArgumentParser
+import Client
+import ClientRuntime
+import CommandSupport
+import JSONValues
+import Messages
+import Metadata
+import Vocabulary
+
+struct QueueCreate: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "create", abstract: "Create a queue: a topic, a share group and a dead-letter topic.",
+        discussion: """
+            The group starts at the topic's oldest record, waits between attempts, and copies the tasks that \
+            it gives up to the dead-letter topic, which keeps them without a time limit. Unfinished \
+            tasks hold back the topic's retention.ms, up to --max-age.
+
+            The command keeps whatever exists already, including the group's settings, unless an option \
+            changes them. So it is safe to repeat, and it can complete a queue that was set up by hand.
+
+            Examples:
+              needletail queue create emails
+              needletail queue create images --group resize --partitions 6 --backoff 10s --attempts 10
+            """)
+
+    private static let defaultMaxAgeMs: Int64 = 90 * 86_400_000
+
+    @Argument(help: "The topic.") var topic: String
+    @OptionGroup var connection: ConnectionOptions
+    @Option(name: .shortAndLong, help: "The share group. (default: the topic's name)") var group: String?
+    @Option(name: .shortAndLong, help: "Partitions of a new topic. (default: the broker's num.partitions)")
+    var partitions: Int32?
+    @Option(
+        name: .shortAndLong,
+        help: "Replicas of a new topic. (default: the broker's default.replication.factor)")
+    var replicationFactor: Int16?
+    @Option(
+        name: .shortAndLong,
+        help: ArgumentHelp("Set a config of a new topic. May be repeated.", valueName: "name=value"))
+    var config: [ConfigPair] = []
+    @Option(help: "The delay before a task's second attempt. It doubles each time. (default: 1s)")
+    var backoff: TimeSpan?
+    @Option(help: "How often a task is tried. (default: the broker's group.share.delivery.count.limit)")
+    var attempts: Int?
+    @Option(help: "The age up to which unfinished tasks hold back retention.ms. (default: 90d)")
+    var maxAge: TimeSpan?
+    @Option(help: ArgumentHelp("The topic for dead tasks. (default: GROUP.dead)", valueName: "topic"))
+    var deadLetterTopic: String?
+    @Flag(help: "Print the result as JSON.") var json: Bool = false
+
+    func validate() throws {
+        if group == "" { throw ValidationError("--group must not be empty.") }
+        if let partitions, partitions < 1 { throw ValidationError("--partitions must be at least 1.") }
+        if deadLetterTopic == topic { throw ValidationError("A queue cannot be its own dead-letter topic.") }
+    }
+
+    func run() throws {
+        let (queues, group) = (try QueueSession(connection), group ?? topic)
+        if try queues.describe(group) == nil, try queues.isOtherGroup(group) {
+            throw Failure.failed("group \(group) is a consumer group; choose another name with --group")
+        }
+        guard let current = try queues.settings(of: group) else {
+            throw Failure.failed("cannot read the settings of group \(group) (needs describe-configs on it)")
+        }
+        let existing = current[ShareConfig.deadLetterTopic].flatMap { $0.isEmpty ? nil : $0 }
+        let letters = DeadLetterSetup(group: group, topic: deadLetterTopic ?? existing)
+        if let problem = ShareConfig.problem(ofName: letters.topic, prefix: "") {
+            throw Failure.failed("\(problem); choose a name with --dead-letter-topic")
+        }
+        // Only a check, so that a refused option creates no topic.
+        if let problem = try queues.set(settings(current), for: group, validateOnly: true) {
+            throw Failure.failed("group \(group): \(problem)")
+        }
+        let isNew = try createTopic(queues.session)
+        if let problem = try letters.create(for: topic, queues) { throw Failure.failed(problem) }
+        if let problem = try queues.set(letters.groupSettings + settings(current), for: group) {
+            throw Failure.failed("group \(group): \(problem)")
+        }
+        try start(group, queues, isAtOldest: current[QueueWork.startSetting] ?? "earliest" == "earliest")
+        try holdBackRetention(queues)
+        guard json else {
+            let verb = isNew ? "created" : "updated"
+            return print("\(verb) queue \(topic), with group \(group) and dead-letter topic \(letters.topic)")
+        }
+        print(
+            JSON.object([
+                ("topic", .string(topic)), ("group", .string(group)),
+                ("deadLetterTopic", .string(letters.topic)), ("created", .bool(isNew)),
+            ]))
+    }
+
+    /// - Returns: false if it exists.
+    private func createTopic(_ session: AdminSession) throws -> Bool {
+        let request = AdminRequests.createTopics(
+            [topic], partitions: partitions ?? -1, replicationFactor: replicationFactor ?? -1,
+            configs: config.map { ($0.name, $0.value) }, validateOnly: false)
+        let result = try session.call(request).topics.first
+        switch ErrorCode.of(result?.errorCode ?? -1) {
+        case .none: return true
+        case .topicAlreadyExists:
+            if partitions != nil || replicationFactor != nil || !config.isEmpty {
+                complain("note: topic \(topic) exists and was not changed; use 'needletail topic alter'")
+            }
+            return false
+        case let code: throw Failure.failed(topicProblem(topic, code, result?.errorMessage))
+        }
+    }
+
+    private func holdBackRetention(_ queues: QueueSession) throws {
+        if let bytes = try queues.topicSetting("retention.bytes", of: topic), bytes != "-1" {
+            complain("warning: retention.bytes=\(bytes) deletes tasks even if they are unfinished")
+        }
+        try queues.warnIfCompacted(topic)
+        let name = ShareConfig.retentionMax
+        let isSet =
+            try config.contains { $0.name == name } || queues.topicSetting(name, of: topic) != nil
+        guard maxAge != nil || !isSet else { return }
+        let value = "\(maxAge?.milliseconds ?? Self.defaultMaxAgeMs)"
+        let change = isSet ? try RetentionChange(of: topic, [(name, value)], queues.session) : nil
+        let request = AdminRequests.alterTopicConfigs(topic, set: [(name, value)], delete: [])
+        let response = try queues.session.call(request)
+        guard let refusal = response.responses.first(where: { $0.errorCode != 0 }) else {
+            change?.warn()
+            return
+        }
+        let problem = brokerProblem(
+            .of(refusal.errorCode), refusal.errorMessage, needs: "alter-configs on the topic")
+        if maxAge != nil { throw Failure.failed("cannot set \(name) on topic \(topic): \(problem)") }
+        // Kafka and earlier releases lack the config.
+        complain("warning: retention can delete unfinished tasks, because \(name) cannot be set: \(problem)")
+    }
+
+    private func settings(_ current: [String: String]) -> [(name: String, value: String)] {
+        let backoffName = "share.retry.backoff.ms"
+        var settings: [(name: String, value: String)] = []
+        if current[QueueWork.startSetting] == nil { settings.append((QueueWork.startSetting, "earliest")) }
+        if backoff != nil || current[backoffName] == nil {
+            settings.append((backoffName, "\(backoff?.milliseconds ?? 1000)"))
+        }
+        if let attempts { settings.append(("share.delivery.count.limit", "\(attempts)")) }
+        return settings
+    }
+
+    /// With a position, the group appears in lists and metrics before its first worker does.
+    private func start(_ group: String, _ queues: QueueSession, isAtOldest: Bool) throws {
+        guard isAtOldest, try !queues.partitions(of: group).contains(where: { $0.place.topic == topic })
+        else { return }
+        let starts = try queues.awaitStartOffsets(of: topic)
+        switch try queues.setOffsets(of: group, to: starts) {
+        // Its members start at the oldest record too, because of the setting.
+        case nil, .broker(.nonEmptyGroup, _): break
+        case let error?: throw Failure.failed(queueProblem(group, error))
+        }
+    }
+}

@@ -1,0 +1,171 @@
+"""The Swift library, and the examples of its manual page."""
+
+import re
+import socket
+from contextlib import ExitStack, closing
+from itertools import chain, count
+
+import pytest
+from confluent_kafka import Consumer
+
+from broker import eventually, free_port
+from cluster import SHORT_WAITS, Cluster
+from library import QUICK, ROOT, check, running
+from secured import SecuredCluster, password
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with closing(Cluster(tmp_path_factory.mktemp("library"), 1, QUICK)) as started:
+        yield started.start()
+
+
+@pytest.fixture
+def start(tmp_path):
+    with ExitStack() as stack:
+        names = count()
+        yield lambda *arguments: stack.enter_context(running(tmp_path / f"program{next(names)}", *arguments))
+
+
+def test_the_manual_quotes_the_compiled_examples():
+    blocks = re.findall(r"```swift\n(func .*?)```", (ROOT / "docs/swift-library.md").read_text(), re.DOTALL)
+    assert len(blocks) == 3 and (ROOT / "Tests/LibraryCheck/Examples.swift").read_text().endswith("\n".join(blocks))
+
+
+@pytest.mark.parametrize("scenario", ["admin", "failures", "positions", "commits", "transactions", "tasks"])
+def test_scenario(cluster, scenario):
+    check(scenario, cluster.servers[0].bootstrap)
+
+
+def test_librdkafka_reads_every_codec(cluster):
+    check("codecs", cluster.servers[0].bootstrap)
+    assert [record.value() for record in cluster.read("codecs")[0]] == ([b"%d" % n for n in range(499)] + [None]) * 5
+
+
+def test_a_worker_renews_its_lock_and_its_cancellation_costs_no_attempt(cluster):
+    cluster.tool("config", "set", "--group", "locks", "share.record.lock.duration.ms=3s")
+    check("locks", cluster.servers[0].bootstrap)
+
+
+def test_znodes_and_watches(cluster):
+    check("znodes", cluster.hosts)
+
+
+def test_cancellation_ends_every_wait():
+    with socket.create_server(("127.0.0.1", free_port())) as silent:
+        check("outage", f"127.0.0.1:{silent.getsockname()[1]}")
+
+
+def test_the_first_example_with_tls_and_scram(tmp_path):
+    with closing(SecuredCluster(tmp_path, QUICK)) as cluster:
+        cluster.start()
+        run = ("example-basics", cluster.servers[0].bootstrap)
+        login = {"CA_FILE": str(cluster.client_config()["ssl.ca.location"]), "PASSWORD": password("admin")}
+        assert "accessDenied" in check(*run, code=1, **login | {"PASSWORD": "wrong"})
+        assert len(set(check(*run, **login).splitlines())) == 100
+        assert sum(max(0, cluster.committed("billing", "orders", partition)) for partition in range(3)) == 100
+        cluster.shut_down()
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_one_group_with_librdkafka_reads_each_record_once(cluster, start, protocol):
+    name, sent, theirs = f"mixed-{protocol}", [], []
+    cluster.create(name, [[1]] * 4)
+
+    def exchange(peer=None):
+        values = {partition: [b"%d" % (len(sent) + partition)] for partition in range(4)}
+        sent.extend(value.decode() for [value] in values.values())
+        cluster.write(name, values)
+        theirs.extend(
+            record.value().decode() for record in (peer.consume(1000, 0.3) if peer else []) if not record.error()
+        )
+
+    def leave(member):
+        member.process.stdin.close()
+        assert member.process.wait(30) == 0, member.lines[-1:]
+
+    # The library leads a classic group first, and librdkafka afterwards.
+    first = start("member", cluster.servers[0].bootstrap, name, protocol)
+    eventually(lambda: exchange() or first.lines, 40)
+    config = {"group.id": name, "group.protocol": protocol, "auto.offset.reset": "earliest"}
+    with Consumer(cluster.client_config(config)) as peer:
+        peer.subscribe([name])
+        eventually(lambda: exchange(peer) or theirs and len(peer.assignment()) == 2, 40)
+        leave(first)
+        second = start("member", cluster.servers[0].bootstrap, name, protocol)
+        eventually(lambda: exchange(peer) or second.lines and len(peer.assignment()) == 2, 40)
+    eventually(lambda: len(theirs + first.lines + second.lines) >= len(sent), 40)
+    leave(second)
+    assert sorted(theirs + first.lines + second.lines) == sorted(sent)
+
+
+def test_the_copy_is_exactly_once_through_kills(new_cluster, start):
+    cluster = new_cluster(3, QUICK | SHORT_WAITS).start()
+    for name in "orders", "invoices":
+        cluster.create(name)
+    servers, sent = ",".join(server.bootstrap for server in cluster.servers), []
+    copiers = {name: start("example-copy", servers, name) for name in "ab"}
+
+    def write():
+        for partition in range(3):
+            values = [b"%d" % number for number in range(len(sent), len(sent) + 5000)]
+            cluster.write("orders", {partition: values})
+            sent.extend(values)
+
+    for server in cluster.servers:
+        write()
+        cluster.crash(server)
+        if server.number == 2:
+            copiers["a"].process.kill()
+            copiers["a"] = start("example-copy", servers, "a")
+        write()
+        server.start()
+        cluster.wait_in_sync()
+    eventually(lambda: sum(cluster.committed("invoicing", "orders", p) for p in range(3)) == len(sent), 60, every=0.5)
+    eventually(lambda: sum(map(len, cluster.values("invoices").values())) >= len(sent), 30)
+    assert sorted(chain(*cluster.values("invoices").values())) == sorted(sent)
+    assert [copier.process.poll() for copier in copiers.values()] == [None, None], [c.lines for c in copiers.values()]
+
+
+def test_workers_elect_a_master_and_replace_it(cluster, start):
+    cluster.tool("queue", "create", "reports")
+    workers = [start("example-worker", cluster.servers[0].bootstrap, cluster.hosts) for _ in range(3)]
+
+    def terms():
+        return set(re.findall(r"built report (\d+)\.5\b", " ".join(chain(*(worker.lines for worker in workers)))))
+
+    for generation in 1, 2:
+        eventually(lambda count=generation: len(terms()) == count, 60)
+        masters = [worker for worker in workers if "stopped working" in worker.lines]
+        assert len(masters) == generation
+        for master in masters:
+            master.process.kill()
+
+
+def test_a_leader_is_cancelled_when_its_server_is_silent(new_cluster, start):
+    server = new_cluster(1).start().servers[0]
+    leader = start("leader", server.zookeeper)
+    eventually(lambda: leader.lines, 40)
+    server.pause()
+    leader.wait_for("cancelled")
+    server.resume()
+    eventually(lambda: len(leader.lines) >= 3, 40)
+    assert int(leader.lines[0].split()[1]) < int(leader.lines[2].split()[1])
+
+
+def test_a_consumer_skips_nothing_after_an_unclean_election(new_cluster, start):
+    cluster = new_cluster(3, QUICK | SHORT_WAITS).start()
+    stable, old, new = cluster.servers
+    cluster.create("t", [[2, 3]], {"min.insync.replicas": "1", "unclean.leader.election.enable": "true"})
+    cluster.write("t", {0: [b"kept"]})
+    reader = start("reader", stable.bootstrap, "t")
+    new.stop()
+    cluster.write("t", {0: [b"lost"]})
+    reader.wait_for("lost")
+    with reader.paused():
+        cluster.crash(old)
+        new.start()
+        eventually(lambda: cluster.topics()["t"][0].leader == 3, 60)
+        cluster.write("t", {0: [b"first", b"second"]})
+    reader.wait_for("second", "unclean election")
+    assert reader.lines == ["kept", "lost", "first", "second"]
