@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Fails when a file or function in `docs/code-map.md` is renamed or moved.
+/// Fails when a file or function in `docs/architecture.md` is renamed or moved.
 struct MapTests {
     private static let root = URL(filePath: #filePath).deletingLastPathComponent()
         .appending(path: "../..").standardized
@@ -10,8 +10,8 @@ struct MapTests {
         try String(contentsOf: Self.root.appending(path: path), encoding: .utf8)
     }
 
-    @Test func `the files and functions in the code map exist`() throws {
-        let map = try read("docs/code-map.md")
+    @Test func `the files and functions on the architecture page exist`() throws {
+        let map = try read("docs/architecture.md")
         var definitions: [Substring: Substring] = [:]
         for match in map.matches(of: /\n\[([\w+]+\.swift)\]: \.\.\/(\S+)/) { definitions[match.1] = match.2 }
 
@@ -28,6 +28,6 @@ struct MapTests {
                 functionCount += 1
             }
         }
-        #expect(functionCount > 100)
+        #expect(functionCount > 40)
     }
 }
