@@ -787,7 +787,10 @@ def test_a_broker_is_cordoned_and_drained_as_planned(new_console, new_cluster):
     console.click("Drain")
     console.expect_rows("Planned moves", ["Topic", "New replicas"], [("moved", "1, 3")])
     assert cluster.topics()["moved"][0].replicas == [1, 2]
-    console.confirm("Drain broker")
+    console.fill({"Rate limit (MiB/s)": 1.5})
+    with console.page.expect_request("**/drain") as sent:
+        console.confirm("Drain broker")
+    assert sent.value.post_data_json["bytesPerSecond"] == 1.5 * 2**20
     console.expect_text("started 1 reassignment")
     eventually(lambda: cluster.topics()["moved"][0].replicas == [1, 3], 30)
     console.expect_text("No reassignments in progress")

@@ -221,6 +221,8 @@ def test_schemathesis_finds_no_difference_from_the_document(make_broker, tmp_pat
     command += ["--phases", "examples,coverage,fuzzing", "--exclude-operation-id", "tailRecords"]
     # Without a queue these only return 404. test_http_api_queues.py checks their responses against the document.
     command += ["--exclude-path-regex", "^/queues/.*/(dead-letters|redrive|offsets)"]
+    # A generated default quota would throttle the other cases.
+    command += ["--exclude-operation-id", "alterQuotas"]
     command += ["--suppress-health-check", "all"]
     environment = os.environ | {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONPATH": str(tmp_path), "NO_PROXY": "*"}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)

@@ -101,7 +101,11 @@ package final class WebConsole: Sendable {
         let parameters = try document.parameters(of: operation, path: request.path, query: request.query)
         var body = JSON.null
         if let schema = operation.bodySchema {
-            body = try JSONCodec.parse(request.body)
+            do { body = try JSONCodec.parse(request.body) } catch {
+                // The parser quotes the text near a syntax error, which may be a password.
+                guard error.code == "INVALID_JSON", operation.template == ["users"] else { throw error }
+                throw APIError(error.status, error.code, "The body is not JSON in UTF-8.")
+            }
             try document.validate(body, against: schema, at: "body")
         }
         let call = APICall(
@@ -158,9 +162,15 @@ package final class WebConsole: Sendable {
         case "listTransactions": .json(try TransactionList(call: call).json())
         case "getZnode": .json(try ZnodeViews(call).describe())
         case "listZnodeChildren": .json(try ZnodeViews(call).children())
-        case "listUsers": .json(try SecurityViews(call: call).users())
-        case "listAcls": .json(try SecurityViews(call: call).acls())
-        case "listQuotas": .json(try SecurityViews(call: call).quotas())
+        case "listUsers": .json(try UserEndpoints(call: call).list())
+        case "createUser": .json(try UserEndpoints(call: call).create(), status: 201)
+        case "changePassword": .json(try UserEndpoints(call: call).changePassword())
+        case "deleteUser": try UserEndpoints(call: call).delete()
+        case "listAcls": .json(try ACLEndpoints(call: call).list())
+        case "createAcl": .json(try ACLEndpoints(call: call).create(), status: 201)
+        case "deleteAcl": try ACLEndpoints(call: call).delete()
+        case "listQuotas": .json(try QuotaEndpoints(call: call).list())
+        case "alterQuotas": try QuotaEndpoints(call: call).alter()
         default: invariantFailed("the operation \(operation) has no handler")
         }
     }

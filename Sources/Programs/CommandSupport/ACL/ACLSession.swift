@@ -4,12 +4,10 @@ import Client
 import ClientRuntime
 package import Messages
 package import Metadata
+import SecurityAdmin
 import Vocabulary
 
 extension ACLFilter {
-    /// The wire code for "any" in every enumerated field.
-    fileprivate static let anyCode: Int8 = 1
-
     package mutating func select(_ resource: ACLResource, pattern: Pattern) {
         resourceType = resource.type
         resourceName = resource.name.exact
@@ -56,7 +54,7 @@ package struct ACLOutcome {
     }
 }
 
-/// The ACL requests (KIP-140).
+/// `ACLOperations` with the CLI's error messages.
 package struct ACLSession {
     private let session: AdminSession
 
@@ -71,97 +69,18 @@ package struct ACLSession {
 
     /// - Returns: nil if the cluster has no authorizer.
     package func describeIfEnabled(_ filters: [ACLFilter]) throws -> [ACLBinding]? {
-        var found: Set<ACLBinding> = []
-        for filter in filters {
-            var request = DescribeAclsRequest()
-            request.resourceTypeFilter = filter.resourceType?.rawValue ?? ACLFilter.anyCode
-            request.resourceNameFilter = filter.resourceName?.text
-            request.patternTypeFilter = filter.pattern.rawValue
-            request.principalFilter = filter.principal?.text
-            request.hostFilter = filter.host?.text
-            request.operation = filter.operation?.rawValue ?? ACLFilter.anyCode
-            request.permissionType = filter.permission?.rawValue ?? ACLFilter.anyCode
-            let response = try session.call(request, versionMin: 1)
-            let code = ErrorCode.of(response.errorCode)
-            if code == .securityDisabled { return nil }
-            if code != .none {
-                throw Failure.failed(Self.problem(code, response.errorMessage, needs: .describe))
-            }
-            for resource in response.resources {
-                for acl in resource.acls {
-                    found.insert(
-                        try Self.binding(
-                            resource.resourceType, resource.resourceName, resource.patternType, acl.principal,
-                            acl.host, acl.operation, acl.permissionType))
-                }
-            }
-        }
-        return found.sorted()
+        try run(needs: .describe) { try $0.describe(filters) }
     }
 
     package static func creation(of bindings: [ACLBinding]) -> CreateAclsRequest {
-        var request = CreateAclsRequest()
-        request.creations = bindings.map { binding in
-            var creation = CreateAclsRequest.AclCreation()
-            creation.resourceType = binding.resourceType.rawValue
-            creation.resourceName = binding.resourceName.text
-            creation.resourcePatternType = binding.patternType.rawValue
-            creation.principal = binding.principal.text
-            creation.host = binding.host
-            creation.operation = binding.operation.rawValue
-            creation.permissionType = binding.permission.rawValue
-            return creation
-        }
-        return request
+        ACLOperations.creation(of: bindings)
     }
 
     package func create(_ bindings: [ACLBinding]) throws -> ACLOutcome {
-        let response = try session.call(Self.creation(of: bindings), versionMin: 1)
-        var outcome = ACLOutcome()
-        for (binding, result) in zip(bindings, response.results) {
-            if result.errorCode == 0 {
-                outcome.changed.append(binding)
-            } else {
-                outcome.problems.append(
-                    Self.problem(.of(result.errorCode), result.errorMessage, needs: .alter))
-            }
-        }
-        return outcome
+        try change { try $0.create(bindings) }
     }
 
-    package func delete(_ filters: [ACLFilter]) throws -> ACLOutcome {
-        var request = DeleteAclsRequest()
-        request.filters = filters.map { filter in
-            var deletion = DeleteAclsRequest.DeleteAclsFilter()
-            deletion.resourceTypeFilter = filter.resourceType?.rawValue ?? ACLFilter.anyCode
-            deletion.resourceNameFilter = filter.resourceName?.text
-            deletion.patternTypeFilter = filter.pattern.rawValue
-            deletion.principalFilter = filter.principal?.text
-            deletion.hostFilter = filter.host?.text
-            deletion.operation = filter.operation?.rawValue ?? ACLFilter.anyCode
-            deletion.permissionType = filter.permission?.rawValue ?? ACLFilter.anyCode
-            return deletion
-        }
-        let response = try session.call(request, versionMin: 1)
-        var removed: Set<ACLBinding> = []
-        var problems: [String] = []
-        for result in response.filterResults {
-            if result.errorCode != 0 {
-                problems.append(Self.problem(.of(result.errorCode), result.errorMessage, needs: .alter))
-            }
-            for acl in result.matchingAcls {
-                guard acl.errorCode == 0 else {
-                    problems.append(Self.problem(.of(acl.errorCode), acl.errorMessage, needs: .alter))
-                    continue
-                }
-                removed.insert(
-                    try Self.binding(
-                        acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host,
-                        acl.operation, acl.permissionType))
-            }
-        }
-        return ACLOutcome(changed: removed.sorted(), problems: problems)
-    }
+    package func delete(_ filters: [ACLFilter]) throws -> ACLOutcome { try change { try $0.delete(filters) } }
 
     /// Properties of one broker. A property that the broker withholds has no entry.
     /// - Returns: nil if this client may not read them.
@@ -190,18 +109,28 @@ package struct ACLSession {
         }
     }
 
-    private static func binding(
-        _ type: Int8, _ name: String, _ pattern: Int8, _ principal: String, _ host: String, _ operation: Int8,
-        _ permission: Int8
-    ) throws -> ACLBinding {
-        guard let type = ACLResourceType(rawValue: type), let pattern = ACLPatternType(rawValue: pattern),
-            let operation = ACLOperation(rawValue: operation),
-            let permission = ACLPermission(rawValue: permission)
-        else {
-            throw Failure.failed("the ACL for '\(name)' has a type that this version does not know; upgrade")
+    private func change(_ body: (ACLOperations) throws -> ACLOperations.Outcome) throws -> ACLOutcome {
+        let outcome = try run(needs: .alter, body)
+        return ACLOutcome(
+            changed: outcome.changed,
+            problems: outcome.refusals.map { Self.problem($0.code, $0.message, needs: .alter) })
+    }
+
+    private func run<Value>(needs operation: ACLOperation, _ body: (ACLOperations) throws -> Value) throws
+        -> Value
+    {
+        do {
+            return try needing(operation) { try body(ACLOperations(session)) }
+        } catch let error as ACLOperations.UnknownTypeError {
+            throw Failure.failed(
+                "the ACL for '\(error.resourceName)' has a type that this version does not know; upgrade")
         }
-        return ACLBinding(
-            resourceType: type, resourceName: name.exact, patternType: pattern, principal: principal.exact,
-            host: host, operation: operation, permission: permission)
+    }
+}
+
+/// Prints a broker's refusal, and for a denial the operation that the client needs on the cluster.
+package func needing<Value>(_ operation: ACLOperation, _ body: () throws -> Value) throws -> Value {
+    do { return try body() } catch ClientError.broker(let code, let message) {
+        throw Failure.failed(brokerProblem(code, message, needs: "\(operation.word) on the cluster"))
     }
 }

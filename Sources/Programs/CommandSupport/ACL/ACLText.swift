@@ -1,6 +1,7 @@
 import ClientRuntime
 package import JSONValues
 package import Metadata
+import SecurityAdmin
 import Vocabulary
 
 /// ACLs as the commands print them.
@@ -74,20 +75,5 @@ extension ACLResourceType {
 
     package var option: String { "--\(word)" }
 
-    /// The operations that some request checks on this type of resource.
-    package var operations: [ACLOperation] {
-        switch self {
-        case .topic:
-            [.read, .write, .create, .delete, .alter, .describe, .describeConfigs, .alterConfigs, .all]
-        case .group: [.read, .delete, .describe, .describeConfigs, .alterConfigs, .all]
-        case .cluster:
-            [
-                .create, .alter, .describe, .clusterAction, .describeConfigs, .alterConfigs, .idempotentWrite,
-                .all,
-            ]
-        case .transactionalID: [.write, .describe, .twoPhaseCommit, .all]
-        case .delegationToken: [.describe, .all]
-        case .user: [.createTokens, .describeTokens, .all]
-        }
-    }
+    package var operations: [ACLOperation] { ACLOperations.applicable(to: self) }
 }

@@ -17,12 +17,15 @@ struct TopicChanges {
             [name], partitions: Int32(call.body["partitions"]?.integer ?? -1),
             replicationFactor: Int16(call.body["replicationFactor"]?.integer ?? -1),
             configs: try configs().set, validateOnly: false, timeoutMs: KafkaSession.changeTimeoutMs)
-        let result = try call.kafka.call(request).topics[0]
+        let result = try call.admin.call(request).topics[0]
         try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
         // The response has the counts only for a caller who may describe the configuration.
-        let partitions = call.image.topic(named: name).map(call.image.partitions(of:))
+        // After a retry, it may also lack the id.
+        let topic = call.image.topic(named: name)
+        let id = result.topicId == .zero ? topic?.id ?? .zero : result.topicId
+        let partitions = topic.map(call.image.partitions(of:))
         return [
-            "name": .string(name), "id": .string(result.topicId.description),
+            "name": .string(name), "id": .string(id.description),
             "partitions": .of(partitions?.count ?? Int(result.numPartitions)),
             "replicationFactor": .of(partitions?.first?.replicas.count ?? Int(result.replicationFactor)),
         ]
@@ -37,15 +40,15 @@ struct TopicChanges {
             if changesConfigs {
                 var request = AdminRequests.alterTopicConfigs(name, set: changes.set, delete: changes.delete)
                 request.validateOnly = validateOnly
-                for result in try call.kafka.call(request).responses {
-                    try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
+                do { try call.admin.alter(request) } catch let error as ResourceError {
+                    throw APIError(error.code, error.message, about: "topic \(name)")
                 }
             }
             guard let count else { continue }
             var request = AdminRequests.createPartitions(
                 name, count: count, timeoutMs: KafkaSession.changeTimeoutMs)
             request.validateOnly = validateOnly
-            for result in try call.kafka.call(request).results {
+            for result in try call.admin.call(request).results {
                 try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")
             }
         }
@@ -57,7 +60,7 @@ struct TopicChanges {
             throw APIError.invalid(
                 "\(name) holds the state of groups or transactions, and cannot be deleted over HTTP.")
         }
-        for result in try call.kafka.call(
+        for result in try call.admin.call(
             AdminRequests.deleteTopics([name], timeoutMs: KafkaSession.changeTimeoutMs)
         ).responses {
             try APIError.check(result.errorCode, result.errorMessage, about: "topic \(name)")

@@ -1,11 +1,9 @@
-import Admin
 import ArgumentParser
-import Client
 import ClientRuntime
 import CommandSupport
 import JSONValues
-import Messages
 import Metadata
+import SecurityAdmin
 import Vocabulary
 
 struct QuotaEntityOptions: ParsableArguments {
@@ -54,7 +52,7 @@ struct QuotaEntityOptions: ParsableArguments {
     }
 }
 
-/// The client quota requests (KIP-546).
+/// `QuotaOperations` with the CLI's output and error messages.
 struct QuotaSession {
     struct Entry {
         let entity: QuotaEntity
@@ -74,59 +72,16 @@ struct QuotaSession {
         }
     }
 
-    private let session: AdminSession
+    private let quotas: QuotaOperations
 
-    init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection) }
+    init(_ connection: ConnectionOptions) throws { quotas = QuotaOperations(try AdminSession(connection)) }
 
-    /// - Parameter exactly: excludes entities that have further components.
     func describe(_ entity: QuotaEntity, exactly: Bool) throws -> [Entry] {
-        var request = DescribeClientQuotasRequest()
-        request.strict = exactly
-        request.components = entity.components.map { type, name in
-            var component = DescribeClientQuotasRequest.ComponentData()
-            component.entityType = type
-            // 0 matches the name, and 1 the default.
-            component.matchType = name == nil ? 1 : 0
-            component.match = name
-            return component
-        }
-        let response = try session.call(request)
-        try requireSuccess(
-            response.errorCode, response.errorMessage, needs: "describe-configs on the cluster")
-        let entries = (response.entries ?? []).map { entry in
-            func name(_ type: String) -> QuotaEntity.Name {
-                guard let component = entry.entity.first(where: { $0.entityType == type }) else {
-                    return .any
-                }
-                return component.entityName.map { .named($0.exact) } ?? .default
-            }
-            var values = QuotaValues()
-            for quota in entry.values {
-                if let key = QuotaKey(rawValue: quota.key) { values[key] = quota.value }
-            }
-            let entity = QuotaEntity(user: name("user"), clientID: name("client-id"), ip: name("ip"))
-            return Entry(entity: entity, values: values)
-        }
-        return entries.sorted { $0.entity < $1.entity }
+        try needing(.describeConfigs) { try quotas.describe(entity, exactly: exactly) }
+            .map { Entry(entity: $0.entity, values: $0.values) }
     }
 
-    /// Removes each key that has no value.
     func alter(_ entity: QuotaEntity, _ keys: [QuotaKey], to values: QuotaValues) throws {
-        var entry = AlterClientQuotasRequest.EntryData()
-        entry.entity = entity.components.map { type, name in
-            var component = AlterClientQuotasRequest.EntityData()
-            (component.entityType, component.entityName) = (type, name)
-            return component
-        }
-        entry.ops = keys.map { key in
-            var change = AlterClientQuotasRequest.OpData()
-            (change.key, change.value, change.remove) = (key.rawValue, values[key] ?? 0, values[key] == nil)
-            return change
-        }
-        var request = AlterClientQuotasRequest()
-        request.entries = [entry]
-        for result in try session.call(request).entries {
-            try requireSuccess(result.errorCode, result.errorMessage, needs: "alter-configs on the cluster")
-        }
+        try needing(.alterConfigs) { try quotas.alter(entity, keys, to: values) }
     }
 }

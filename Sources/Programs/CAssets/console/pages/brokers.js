@@ -9,6 +9,7 @@ import { href, navigate } from "../lib/router.js";
 import { keep } from "../lib/view.js";
 import { configList } from "../ui/configs.js";
 import { dialog, isOpen, opener, toast } from "../ui/dialog.js";
+import { field, input } from "../ui/forms.js";
 import { emptyState, notFoundState, placeholder, staleNotice, whenLoaded } from "../ui/states.js";
 import { table } from "../ui/table.js";
 import { tabs } from "../ui/tabs.js";
@@ -100,6 +101,7 @@ function drainPlan({ partitions, bytes: size, moves }) {
 
 function drainDialog(id) {
   const url = `brokers/${id}/drain`;
+  const form = keep("drain", () => ({ rate: "" }));
   const plan = keep(url, () => {
     const resource = new Resource((signal) => request("POST", url, { body: { dryRun: true }, signal }));
     resource.intervalMs = 0;
@@ -107,12 +109,15 @@ function drainDialog(id) {
     return resource;
   });
   const submit = async () => {
-    const { partitions } = await request("POST", url, { body: { dryRun: false } });
+    const bytesPerSecond = form.rate === "" ? undefined : Math.ceil(Number(form.rate) * 2 ** 20);
+    const { partitions } = await request("POST", url, { body: { dryRun: false, bytesPerSecond } });
     if (partitions) navigate(href(["reassignments"]), { replace: true });
     return `Cordoned broker ${id}, and started ${plural(partitions, "reassignment")}.`;
   };
   return dialog({ title: `Drain broker ${id}`, confirm: "Drain broker", submit, isDestructive: true, isWide: true, canSubmit: !!plan.data },
-    h("p", null, "This cordons the broker and moves all its replicas to other brokers. All moves start at once, without a throttle."),
+    h("p", null, "This cordons the broker and moves all its replicas to other brokers. All moves start at once."),
+    field("Rate limit (MiB/s)", input(form, "rate", { type: "number", min: 0.001, max: 2 ** 20, step: "any", placeholder: "No limit" }),
+      "Throttles each broker's replication until the drain ends."),
     plan.data ? drainPlan(plan.data) : plan.error ? notice("danger", plan.error.message) : placeholder(plan));
 }
 

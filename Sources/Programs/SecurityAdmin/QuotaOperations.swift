@@ -1,0 +1,65 @@
+package import Admin
+import Client
+import Messages
+package import Metadata
+import Vocabulary
+
+/// The client quota requests (KIP-546).
+package struct QuotaOperations {
+    package typealias Entry = (entity: QuotaEntity, values: QuotaValues)
+
+    private let connection: any AdminConnection
+
+    package init(_ connection: any AdminConnection) { self.connection = connection }
+
+    /// - Parameter exactly: excludes entities that have further components.
+    package func describe(_ entity: QuotaEntity, exactly: Bool) throws -> [Entry] {
+        var request = DescribeClientQuotasRequest()
+        request.strict = exactly
+        request.components = entity.components.map { type, name in
+            var component = DescribeClientQuotasRequest.ComponentData()
+            component.entityType = type
+            // 0 matches the name, and 1 the default.
+            component.matchType = name == nil ? 1 : 0
+            component.match = name
+            return component
+        }
+        let response = try connection.call(request)
+        try ClientError.check(response.errorCode, response.errorMessage)
+        let entries = (response.entries ?? []).map { entry in
+            func name(_ type: String) -> QuotaEntity.Name {
+                guard let component = entry.entity.first(where: { $0.entityType == type }) else {
+                    return .any
+                }
+                return component.entityName.map { .named($0.exact) } ?? .default
+            }
+            var values = QuotaValues()
+            for quota in entry.values {
+                if let key = QuotaKey(rawValue: quota.key) { values[key] = quota.value }
+            }
+            let entity = QuotaEntity(user: name("user"), clientID: name("client-id"), ip: name("ip"))
+            return Entry(entity: entity, values: values)
+        }
+        return entries.sorted { $0.entity < $1.entity }
+    }
+
+    /// Removes each key that has no value.
+    package func alter(_ entity: QuotaEntity, _ keys: [QuotaKey], to values: QuotaValues) throws {
+        var entry = AlterClientQuotasRequest.EntryData()
+        entry.entity = entity.components.map { type, name in
+            var component = AlterClientQuotasRequest.EntityData()
+            (component.entityType, component.entityName) = (type, name)
+            return component
+        }
+        entry.ops = keys.map { key in
+            var change = AlterClientQuotasRequest.OpData()
+            (change.key, change.value, change.remove) = (key.rawValue, values[key] ?? 0, values[key] == nil)
+            return change
+        }
+        var request = AlterClientQuotasRequest()
+        request.entries = [entry]
+        for result in try connection.call(request).entries {
+            try ClientError.check(result.errorCode, result.errorMessage)
+        }
+    }
+}

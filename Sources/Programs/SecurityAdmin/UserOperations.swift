@@ -1,0 +1,75 @@
+package import Admin
+package import Authentication
+import Client
+import Cryptography
+import Messages
+import Vocabulary
+
+/// The SCRAM credential requests (KIP-554). A request may change a user only once, so each mechanism needs its own.
+package struct UserOperations {
+    package typealias Iterations = [ScramMechanism: Int32]
+
+    private let connection: any AdminConnection
+
+    package init(_ connection: any AdminConnection) { self.connection = connection }
+
+    /// Sorted by name.
+    package func list() throws -> [(name: String, credentials: Iterations)] { try describe(users: nil) }
+
+    /// Empty if the user does not exist.
+    package func describe(_ name: String) throws -> Iterations {
+        var user = DescribeUserScramCredentialsRequest.UserName()
+        user.name = name
+        return try describe(users: [user]).first?.credentials ?? [:]
+    }
+
+    package func upsert(_ name: String, _ mechanism: ScramMechanism, _ password: String, iterations: Int32)
+        throws
+    {
+        var upsertion = AlterUserScramCredentialsRequest.ScramCredentialUpsertion()
+        upsertion.name = name
+        upsertion.mechanism = mechanism.rawValue
+        upsertion.iterations = iterations
+        upsertion.salt = Entropy.system.bytes(ScramMechanism.saltLength)
+        upsertion.saltedPassword = mechanism.saltedPassword(
+            password, salt: upsertion.salt, iterations: iterations)
+        var request = AlterUserScramCredentialsRequest()
+        request.upsertions = [upsertion]
+        try send(request)
+    }
+
+    package func delete(_ name: String, _ mechanism: ScramMechanism) throws {
+        var deletion = AlterUserScramCredentialsRequest.ScramCredentialDeletion()
+        (deletion.name, deletion.mechanism) = (name, mechanism.rawValue)
+        var request = AlterUserScramCredentialsRequest()
+        request.deletions = [deletion]
+        try send(request)
+    }
+
+    private func send(_ request: AlterUserScramCredentialsRequest) throws {
+        for result in try connection.call(request).results {
+            try ClientError.check(result.errorCode, result.errorMessage)
+        }
+    }
+
+    private func describe(users: [DescribeUserScramCredentialsRequest.UserName]?) throws
+        -> [(name: String, credentials: Iterations)]
+    {
+        var request = DescribeUserScramCredentialsRequest()
+        request.users = users
+        let response = try connection.call(request)
+        try ClientError.check(response.errorCode, response.errorMessage)
+        var found: [(name: String, credentials: Iterations)] = []
+        for result in response.results where ErrorCode.of(result.errorCode) != .resourceNotFound {
+            try ClientError.check(result.errorCode, result.errorMessage)
+            var credentials: Iterations = [:]
+            for info in result.credentialInfos {
+                if let mechanism = ScramMechanism(rawValue: info.mechanism) {
+                    credentials[mechanism] = info.iterations
+                }
+            }
+            found.append((result.user, credentials))
+        }
+        return found.sorted { $0.name.exact < $1.name.exact }
+    }
+}
