@@ -35,7 +35,9 @@ package enum ClientError: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .unreachable, .timedOut, .malformed: true
         case .unsupported, .authentication: false
-        case .broker(let code, _): code == .requestTimedOut || code == .notEnoughReplicasAfterAppend
+        case .broker(let code, _):
+            // A leader that is deposed while it waits for its followers has appended the batch.
+            [.requestTimedOut, .notEnoughReplicasAfterAppend, .notLeaderOrFollower, .kafkaStorageError, .networkException, .unknownServerError].contains(code)
         }
     }
 
@@ -71,7 +73,7 @@ extension ErrorCode {
             .unknownLeaderEpoch, .offsetNotAvailable, .preferredLeaderNotAvailable,
             .eligibleLeadersNotAvailable,
             .concurrentTransactions, .throttlingQuotaExceeded, .unknownTopicId, .inconsistentTopicId,
-            .fetchSessionTopicIdError:
+            .fetchSessionTopicIdError, .unstableOffsetCommit:
             true
         default: false
         }

@@ -41,6 +41,7 @@ extension Producer {
         _ index: Int, _ serial: Int, _ error: ClientError, _ effects: inout [Effect], at now: Instant
     ) {
         guard let at = lanes[index].inFlight.firstIndex(where: { $0.serial == serial }) else { return }
+        if error.isInDoubt { lanes[index].inFlight[at].isInDoubt = true }
         let batch = lanes[index].inFlight[at]
         let isHead = at == 0 && !lanes[index].sealed.contains { $0.serial < serial && $0.sequence >= 0 }
         let isLate = batch.createdAt.adding(milliseconds: settings.deliveryTimeoutMs) <= now

@@ -76,6 +76,17 @@ final class ProducerTests {
         #expect(producer.isEmpty)
     }
 
+    @Test(arguments: [ErrorCode.requestTimedOut, .notLeaderOrFollower, .unknownServerError])
+    func `the sequence of a failed batch that may be appended is not used again`(error: ErrorCode) {
+        _ = step(.producerID(7, epoch: 0), at: 0)
+        append(1)
+        let sent = step(.woke, at: 0)
+        #expect(step(.answered(token: sent.tokens[0], answer(error)), at: 2000).failed == [.broker(error, nil)])
+        append(2, at: 2000)
+        let next = step(.woke, at: 2000)
+        #expect(next.asksIdentity && next.sequences.isEmpty)
+    }
+
     @Test func `a producer id is asked for once, then sequences count up`() {
         append(1)
         #expect(step(.woke, at: 0).asksIdentity)

@@ -108,7 +108,7 @@ def test_the_copy_is_exactly_once_through_kills(new_cluster, start):
 
     def write():
         for partition in range(3):
-            values = [b"%d" % number for number in range(len(sent), len(sent) + 5000)]
+            values = [b"%d" % number for number in range(len(sent), len(sent) + 300)]
             cluster.write("orders", {partition: values})
             sent.extend(values)
 

@@ -192,4 +192,5 @@ def test_idle_broker_is_small(make_broker):
     create_topic(broker.bootstrap, "few", partitions=10)
     with Connection(broker.address) as link:
         link.is_served()
-    assert broker.resident_bytes() < 40 << 20, f"{broker.resident_bytes() >> 20} MiB"
+    # Most of the total is the binary's shared pages.
+    assert broker._status("RssAnon") < 12 << 20 and broker.resident_bytes() < 48 << 20

@@ -21,7 +21,7 @@ from wire import FETCH, PRODUCE, Connection, batch, fetch_body, produce_body
 # Of the topic "orders": 10, 20 and 30 records, of which the first 4, 5 and 6 are deleted.
 LAGS = {
     "partial": [3, 15, 24],
-    "expired": [8, 15, 24],
+    "expired": [6, 15, 24],
     "ahead": [0, 15, 24],
     "classic": [6, 15, 24],
     "consumer": [6, 15, 24],

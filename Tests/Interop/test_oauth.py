@@ -130,7 +130,7 @@ def test_the_start_fails_without_a_key_set(provider, server, forced, reason):
 
 def test_the_start_fails_if_the_provider_is_down(provider, server):
     provider.close()
-    assert "connection was refused" in refused_start(server)
+    assert "Connection refused" in refused_start(server)
 
 
 def test_the_start_fails_with_a_wrong_client_secret(server):
@@ -140,7 +140,7 @@ def test_the_start_fails_with_a_wrong_client_secret(server):
 
 @pytest.mark.parametrize(
     ("hosts", "is_trusted", "problem"),
-    [("IP:127.0.0.1", True, None), ("IP:127.0.0.1", False, "issuer"), ("DNS:other.example", True, "mismatch")],
+    [("IP:127.0.0.1", True, None), ("IP:127.0.0.1", False, "issuer"), ("DNS:other.example", True, "not match")],
 )
 def test_https_verifies_the_provider(tmp_path, hosts, is_trusted, problem):
     authority = Authority(tmp_path / "ca")

@@ -1,6 +1,7 @@
 """`cluster restore` fills a new cluster from the bucket."""
 
 import json
+import tarfile
 import threading
 
 import pytest
@@ -10,6 +11,7 @@ from broker import eventually
 from commands import run
 from mirroring import transactional_producer
 from share_workers import drain, share_consumer
+from stored_bucket import BUCKETS, VALUES
 from tiering import (
     COMPACTED,
     EARLIEST,
@@ -195,3 +197,14 @@ def test_an_offline_topic_without_tiering_holds_up_no_restore_point(start, bucke
     assert "plain were offline" in restore(restored, bucket).stderr
     assert restored.values("t") == {0: [b"value"]}
     assert restored.committed("g", "plain") == 1 <= offset(restored, "plain", LATEST)
+
+
+@pytest.mark.parametrize("level", [9])
+def test_a_released_bucket_is_restored(start, bucket, level):
+    with tarfile.open(BUCKETS / f"level{level}.tar.xz") as archive:
+        archive.extractall(bucket.parent)
+    assert contents(bucket, "**/*.page") and contents(bucket, "**/*.aborted")
+    restored = start(1, {"offsets.retention.minutes": 2**31 - 1})
+    restore(restored, bucket)
+    assert restored.values("t") == restored.values("c") == {0: VALUES}
+    assert restored.committed("g", "t") == 7 and "setting" in znode(restored, "get", "/app")

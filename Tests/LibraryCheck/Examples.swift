@@ -47,10 +47,10 @@ func runWorker(_ cluster: ClientConfiguration, znodes: ClientConfiguration) asyn
             try await withThrowingTaskGroup { group in
                 let (elected, election) = AsyncStream<Void>.makeStream()
                 group.addTask {
-                    try await coordination.withLeadership(path: "/reports/master") { term in
+                    try await coordination.withLeadership(path: "/reports/master") { leadership in
                         election.finish()
                         for number in 1... {
-                            try await queue.enqueue(Array("report \(term).\(number)".utf8))
+                            try await queue.enqueue(Array("report \(leadership.term).\(number)".utf8))
                             try await Task.sleep(for: .milliseconds(100))
                         }
                     }

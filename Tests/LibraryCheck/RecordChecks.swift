@@ -44,7 +44,7 @@ struct RecordChecks {
     func codecs() async throws {
         _ = try await create()
         let headers = [RecordHeader(name: "h", value: nil), RecordHeader(name: "h", value: [1])]
-        for (index, codec) in [Producer.Compression.none, .gzip, .snappy, .lz4, .zstd].enumerated() {
+        for (index, codec) in [Producer.Compression.uncompressed, .gzip, .snappy, .lz4, .zstd].enumerated() {
             var options = Producer.Options()
             (options.compression, options.bufferBytes) = (codec, 8192)
             let producer = try Producer(cluster, options: options)
@@ -67,6 +67,9 @@ struct RecordChecks {
         let ((_, producer), hasty) = try await (create(), Producer(cluster, options: options))
         try await producer.submit(ProducerRecord(topic: topic, value: [UInt8](repeating: 0, count: 2 << 20)))
         try await expect(.refused) { try await producer.flush() }
+        try await expect(.notFound) {
+            try await producer.send(ProducerRecord(topic: topic, value: [], partition: 7))
+        }
         try await expect(producer.send(record(1)).offset, 0)
         try await producer.close()
         try await expect(.closed) { try await producer.submit(record(2)) }
@@ -153,6 +156,9 @@ struct RecordChecks {
         }
         try await expect(consumer.read(1).map(\.offset), [0])
         let ended = try await producer.withTransaction(consuming: consumer) {
+            try await expect(.invalidArgument) {
+                try await producer.withTransaction(consuming: consumer) { _ in }
+            }
             try await $0.submit(record(2))
             return $0
         }

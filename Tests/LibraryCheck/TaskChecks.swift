@@ -68,11 +68,11 @@ struct TaskChecks {
         try await expect(values.next()??.version, 1)
         try await expect(one.create("/s/n", sequential: true), "/s/n0000000000")
 
-        let term = try await one.withLeadership(path: "/e") { term in
+        let term = try await one.withLeadership(path: "/e") { leadership in
             try await expectCancellation { try await other.withLeadership(path: "/e") { _ in } }
-            return term
+            return leadership.term
         }
-        try await expect(other.withLeadership(path: "/e") { $0 > term }, true)
+        try await expect(other.withLeadership(path: "/e") { $0.term > term }, true)
         try await expect(.fenced) {
             try await one.withLeadership(path: "/e") { _ in
                 try await one.delete("/e/" + one.children(of: "/e")[0])
@@ -87,8 +87,8 @@ struct TaskChecks {
         let coordination = try Coordination(cluster, sessionTimeout: .seconds(4))
         while true {
             try await expect(.fenced) {
-                try await coordination.withLeadership(path: "/leader") { term in
-                    print("leading", term)
+                try await coordination.withLeadership(path: "/leader") {
+                    print("leading", $0.term)
                     defer { print("cancelled") }
                     try await Task.sleep(for: .seconds(600))
                 }

@@ -81,7 +81,8 @@ final class GroupLagMonitor {
         guard let known = bounds[position.partition] else { return nil }
         return GroupLag(
             group: position.group, topic: position.partition.topic, partition: position.partition.partition,
-            committed: position.committed, records: max(0, known.end - (position.committed ?? known.start)),
+            committed: position.committed,
+            records: max(0, known.end - max(position.committed ?? 0, known.start)),
             nextRecord: nextRecord(position).flatMap { times[$0] })
     }
 }

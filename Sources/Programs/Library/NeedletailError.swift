@@ -20,9 +20,10 @@ public struct NeedletailError: Error, CustomStringConvertible {
         public static let notFound: Kind = Kind(description: "notFound")
         /// The topic or znode exists.
         public static let alreadyExists: Kind = Kind(description: "alreadyExists")
-        /// A rebalance, a transaction timeout or another znode version has overtaken the call. Start it again.
+        /// A rebalance, an abort or another znode version has overtaken the call. Start it again.
         public static let conflict: Kind = Kind(description: "conflict")
-        /// Another producer has the transactional id, or another process may be the leader.
+        /// Another process may be the leader. Or a producer must be replaced, because another has its transactional id
+        /// or its transaction has timed out.
         public static let fenced: Kind = Kind(description: "fenced")
         /// The server has refused for another reason, or sent invalid data.
         public static let refused: Kind = Kind(description: "refused")

@@ -124,6 +124,15 @@ public struct ConsumerRecord: Sendable {
     /// The record's headers.
     public let headers: [RecordHeader]
 
+    /// Creates a record, for the tests of an application.
+    public init(
+        partition: Partition, offset: Int64, timestamp: Int64 = -1, key: [UInt8]? = nil, value: [UInt8]?,
+        headers: [RecordHeader] = []
+    ) {
+        (self.partition, self.offset, self.timestamp) = (partition, offset, timestamp)
+        (self.key, self.value, self.headers) = (key, value, headers)
+    }
+
     init(_ record: FetchedChunk.Record, in payload: RawSpan, of partition: Partition) {
         let copy = RecordToSend(record, in: payload)
         (self.partition, offset, timestamp) = (partition, record.offset.value, record.timestamp.milliseconds)

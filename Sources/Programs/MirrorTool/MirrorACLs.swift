@@ -4,6 +4,7 @@ import CommandSupport
 import Messages
 import Metadata
 import MirrorCopy
+import SecurityAdmin
 import Vocabulary
 
 /// Copies the source's ACLs, and then its changes. ACLs that only the target ever had stay.
@@ -42,13 +43,12 @@ final class MirrorACLs {
         for bindings in missing.sorted(by: { $0.permission == .deny && $1.permission != .deny }).chunks(
             of: 5000)
         {
-            for result in try target.call(ACLSession.creation(of: bindings), versions: 1...3).results {
+            for result in try target.call(ACLOperations.creation(of: bindings), versions: 1...3).results {
                 try require(result.errorCode, result.errorMessage, target, needs: "alter")
             }
         }
         for bindings in (copied ?? []).subtracting(wanted).sorted().chunks(of: 500) {
-            var request = DeleteAclsRequest()
-            request.filters = bindings.map(Self.filter)
+            let request = ACLOperations.deletion(of: bindings.map { ACLFilter(exactly: $0) })
             for result in try target.call(request, versions: 1...3).filterResults {
                 try require(result.errorCode, result.errorMessage, target, needs: "alter")
             }
@@ -132,19 +132,5 @@ final class MirrorACLs {
         if code == 0 { return }
         let problem = brokerProblem(.of(code), message, needs: "\(operation) on the cluster")
         throw MirrorError("\(cluster.side.rawValue): cannot copy ACLs: \(problem); or pass --no-acls")
-    }
-
-    private static func filter(for binding: ACLBinding) -> DeleteAclsRequest.DeleteAclsFilter {
-        var filter = DeleteAclsRequest.DeleteAclsFilter()
-        (filter.resourceTypeFilter, filter.resourceNameFilter) = (
-            binding.resourceType.rawValue, binding.resourceName.text
-        )
-        (filter.patternTypeFilter, filter.principalFilter) = (
-            binding.patternType.rawValue, binding.principal.text
-        )
-        (filter.hostFilter, filter.operation, filter.permissionType) = (
-            binding.host, binding.operation.rawValue, binding.permission.rawValue
-        )
-        return filter
     }
 }

@@ -56,7 +56,8 @@ struct MirrorCoverage {
     private func isHiddenGroup(_ name: String) throws -> Bool {
         var request = OffsetFetchRequest()
         (request.groupId, request.topics) = (name, [])
-        return try source.call(request, versions: 2...7).errorCode
+        let call = MessageCall(request, versionMin: 2, versionMax: 7)
+        return try source.retrying { try source.attempt([(call, .controller)])[0].get() }.errorCode
             == ErrorCode.groupAuthorizationFailed.rawValue
     }
 

@@ -82,7 +82,7 @@ package struct ACLOperations {
         return outcome
     }
 
-    package func delete(_ filters: [ACLFilter]) throws -> Outcome {
+    package static func deletion(of filters: [ACLFilter]) -> DeleteAclsRequest {
         var request = DeleteAclsRequest()
         request.filters = filters.map { filter in
             var deletion = DeleteAclsRequest.DeleteAclsFilter()
@@ -95,7 +95,11 @@ package struct ACLOperations {
             deletion.permissionType = filter.permission?.rawValue ?? Self.anyCode
             return deletion
         }
-        let response = try connection.call(request, versionMin: 1)
+        return request
+    }
+
+    package func delete(_ filters: [ACLFilter]) throws -> Outcome {
+        let response = try connection.call(Self.deletion(of: filters), versionMin: 1)
         var removed: Set<ACLBinding> = []
         var refusals: [Refusal] = []
         for result in response.filterResults {

@@ -103,7 +103,8 @@ package final class WebConsole: Sendable {
         if let schema = operation.bodySchema {
             do { body = try JSONCodec.parse(request.body) } catch {
                 // The parser quotes the text near a syntax error, which may be a password.
-                guard error.code == "INVALID_JSON", operation.template == ["users"] else { throw error }
+                guard error.code == "INVALID_JSON", operation.template == ["users"] || operation.id == "logIn"
+                else { throw error }
                 throw APIError(error.status, error.code, "The body is not JSON in UTF-8.")
             }
             try document.validate(body, against: schema, at: "body")

@@ -228,7 +228,7 @@ package enum PrometheusText {
 
     private static func groupLags(_ text: inout String, _ lags: [GroupLag], now: Timestamp) {
         func place(_ lag: GroupLag) -> String { labels(["group": lag.group, "topic": lag.topic, "partition": "\(lag.partition)"]) }
-        head(&text, "group_lag_records", "gauge", "High watermark minus the group's committed offset, or minus the log start offset without one.")
+        head(&text, "group_lag_records", "gauge", "High watermark minus the group's committed offset, or minus the log start offset if that is higher.")
         for lag in lags { text += "group_lag_records\(place(lag)) \(lag.records)\n" }
         head(&text, "group_lag_seconds", "gauge", "Age of the next record that the group has to read; 0 without lag, or if unknown.")
         for lag in lags {

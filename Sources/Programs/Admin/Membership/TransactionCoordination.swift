@@ -20,6 +20,8 @@ package struct TransactionCoordination {
     private var added: Set<TopicPartition> = []
     private var mayBeOpen: Bool = false
     private var needsEpoch: Bool = true
+    /// Permanent. Once the id has expired, the coordinator would let this producer fence its successor.
+    private var isFenced: Bool = false
 
     package init(id: String, timeoutMs: Int32, _ connection: any AdminConnection) {
         (identity, self.timeoutMs, self.connection) = ((id, -1, -1), timeoutMs, connection)
@@ -30,12 +32,14 @@ package struct TransactionCoordination {
     /// After an abort, a new epoch fences the requests that are still on their way.
     /// - Returns: whether the identity has changed, so that sequence numbers start at 0.
     package mutating func begin() throws -> Bool {
+        if isFenced { throw ClientError.broker(.producerFenced, nil) }
         if mayBeOpen { try abort() }
         guard needsEpoch else { return false }
         var request = InitProducerIdRequest()
         (request.transactionalId, request.producerId, request.producerEpoch) = identity
         request.transactionTimeoutMs = timeoutMs
         let response = try connection.call(request, to: route, versionMin: 4, versionMax: 4)
+        isFenced = ErrorCode.of(response.errorCode) == .producerFenced
         try ClientError.check(response.errorCode)
         (identity.producerID, identity.epoch, needsEpoch) = (
             response.producerId, response.producerEpoch, false

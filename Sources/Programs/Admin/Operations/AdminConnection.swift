@@ -25,6 +25,9 @@ package protocol AdminConnection: AnyObject {
 
     /// Waits briefly, and updates the metadata.
     func prepareRetry() throws
+
+    /// A repeated change has found its result in place, and counts as done.
+    func didAssumeSuccess()
 }
 
 package enum AdminRoute: Hashable, Sendable {
@@ -35,6 +38,8 @@ package enum AdminRoute: Hashable, Sendable {
 }
 
 extension AdminConnection {
+    package func didAssumeSuccess() {}
+
     /// Repeats the request while its broker is unreachable or not ready, and follows controllers and coordinators.
     /// - Returns: the last response, which may hold errors.
     package func call<Request: RequestMessage>(
@@ -50,7 +55,10 @@ extension AdminConnection {
             case .success(let response):
                 let errors = response.errors(in: call.versions)
                 guard policy.isTransient(errors) else {
-                    return mayBeApplied ? acceptingRepetition(response) : response
+                    guard mayBeApplied else { return response }
+                    let accepted = acceptingRepetition(response)
+                    if accepted.errors(in: call.versions) != errors { didAssumeSuccess() }
+                    return accepted
                 }
                 mayBeApplied = mayBeApplied || errors.contains(.requestTimedOut)
                 coordinators?[route] = nil

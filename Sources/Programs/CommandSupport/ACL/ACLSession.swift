@@ -72,10 +72,6 @@ package struct ACLSession {
         try run(needs: .describe) { try $0.describe(filters) }
     }
 
-    package static func creation(of bindings: [ACLBinding]) -> CreateAclsRequest {
-        ACLOperations.creation(of: bindings)
-    }
-
     package func create(_ bindings: [ACLBinding]) throws -> ACLOutcome {
         try change { try $0.create(bindings) }
     }

@@ -27,11 +27,12 @@ package final class AdminSession: MetadataConnection {
     /// - Parameter acceptsStaleMetadata: false for a session that must follow leaders and coordinators to other brokers.
     package init(
         _ options: ConnectionOptions, clientID: String = "needletail-admin", requiredClientID: String? = nil, usesControllers: Bool = false,
-        acceptsStaleMetadata: Bool = true
+        acceptsStaleMetadata: Bool = true, knownBrokers: [Endpoint] = []
     ) throws {
         var settings = try options.settings(clientID: clientID)
         settings.clientID = requiredClientID ?? settings.clientID
         settings.usesControllers = usesControllers
+        settings.bootstrap += knownBrokers
         settings.acceptsStaleMetadata = acceptsStaleMetadata
         driver = SocketDriver([AdminClient(settings)], tls: try options.config.load().kafkaTLS)
         timeoutMs = options.requestTimeout
@@ -46,6 +47,10 @@ package final class AdminSession: MetadataConnection {
     package var retryMs: Int64 { outageTimeoutMs == nil ? timeoutMs : 0 }
     package var currentTime: Instant { now() }
     package var lostRequestCount: Int { driver.machines[0].cluster.lostRequestCount }
+
+    package func didAssumeSuccess() {
+        complain("warning: a response was lost, and the retry found the change in place; if it was there before, the command changed nothing")
+    }
 
     package func prepareRetry() throws {
         driver.with(0) { client, _ in

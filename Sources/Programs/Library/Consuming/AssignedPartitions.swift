@@ -9,7 +9,7 @@ struct AssignedPartitions {
 
     private final class Slot {
         let place: TopicPartition
-        let serial: Int
+        var serial: Int
         /// Of the next record to return.
         var position: ReadStart?
         /// If the group has a committed offset, that replaces `position`.
@@ -36,12 +36,16 @@ struct AssignedPartitions {
     let hasGroup: Bool
     var member: (id: String, epoch: Int32) = ("", -1)
     /// The application's output from those records must not be committed.
-    private(set) var hasDroppedUncommitted: Bool = false
+    var hasDroppedUncommitted: Bool = false
     private let start: ReadStart
     private var slots: [TopicPartition: Slot] = [:]
     private var lastSerial: Int = 0
     private var paused: Set<TopicPartition> = []
     private var seeks: [TopicPartition: ReadStart] = [:]
+    /// Where `start` led. A rebalance before the first commit must not move `latest` on.
+    private var firstOffsets: [TopicPartition: ReadStart] = [:]
+    /// Of the topics that the positions refer to.
+    private(set) var topicIDs: [String: TopicID] = [:]
     private var firstPartitionCounts: [String: Int] = [:]
     /// The fetcher has yet to restart or stop these, and its records of them are outdated.
     private var changed: Set<TopicPartition> = []
@@ -52,7 +56,6 @@ struct AssignedPartitions {
     private var decodedIndex: Int = 0
     private var decodedFrom: (slot: Slot, end: Offset)?
     private var held: Slot?
-    private var takeCount: Int = 0
 
     init(start: ReadStart, hasGroup: Bool) { (self.start, self.hasGroup) = (start, hasGroup) }
 
@@ -65,21 +68,33 @@ struct AssignedPartitions {
         -> Records?
     {
         held.take()?.firstHeld = nil
-        while decodedIndex == decoded.count { guard try decodeChunk() else { return nil } }
+        while decodedIndex == decoded.count { guard try decode(wanting: count) else { return nil } }
         guard let (slot, end) = decodedFrom else { return nil }
         let range = decodedIndex..<decodedIndex + min(count, decoded.count - decodedIndex)
         let first = decoded[decodedIndex].offset
-        (held, takeCount, decodedIndex) = (slot, takeCount + 1, range.upperBound)
+        (held, decodedIndex) = (slot, range.upperBound)
         (slot.firstHeld, slot.firstUncommitted) = (first, slot.firstUncommitted ?? first)
         slot.position = .offset(decodedIndex < decoded.count ? Offset(decoded[decodedIndex].offset) : end)
         return copy(decoded, range)
     }
 
-    private mutating func decodeChunk() throws -> Bool {
+    /// Joins the chunks of one partition, or a reader that is behind would get each small fetch alone.
+    private mutating func decode(wanting count: Int) throws -> Bool {
         decoded.removeAll(keepingCapacity: true)
         decodedIndex = 0
-        guard let chunk = chunks.popFirst(), let slot = slots[chunk.place] else { return false }
+        guard let place = chunks.first?.place, let slot = slots[place] else { return false }
+        while decoded.count < count, let index = chunks.firstIndex(where: { $0.place == place }) {
+            guard
+                try decode(
+                    index == chunks.startIndex ? chunks.removeFirst() : chunks.remove(at: index), of: slot)
+            else { break }
+        }
         if chunks.isEmpty || chunks.startIndex > chunks.count { chunks = Array(chunks)[...] }
+        return true
+    }
+
+    /// - Returns: false if the chunk is damaged.
+    private mutating func decode(_ chunk: FetchedChunk, of slot: Slot) throws -> Bool {
         (hasMadeRoom, bufferedBytes, decodedFrom) = (
             hasMadeRoom || !hasRoom, bufferedBytes - chunk.bytes.count, (slot, chunk.next)
         )
@@ -102,6 +117,7 @@ struct AssignedPartitions {
                     place: chunk.place, bytes: chunk.bytes, from: Offset(last + 1), before: nil,
                     highWatermark: 0, aborted: chunk.aborted), at: chunks.startIndex)
             bufferedBytes += chunk.bytes.count
+            return false
         }
         if decoded.isEmpty { slot.position = .offset(chunk.next) }
         return true
@@ -131,8 +147,6 @@ struct AssignedPartitions {
 
     // MARK: - For the group
 
-    /// Changes whenever the application reads. Nil while it holds no records.
-    var heldSerial: Int? { held == nil ? nil : takeCount }
     var hasRevoked: Bool { slots.values.contains(where: \.isRevoked) }
     var holdsRevoked: Bool { held?.isRevoked == true && slots[held!.place] === held }
     var awaitingCommitted: [TopicPartition] {
@@ -163,7 +177,7 @@ struct AssignedPartitions {
     mutating func resolve(_ places: [TopicPartition], committed: [TopicPartition: Int64]) {
         for case let slot? in places.map({ slots[$0] }) where slot.awaitsCommitted {
             // If the offset is unchanged, a rewind keeps the effect of a seek.
-            if let offset = committed[slot.place], offset != slot.committed {
+            if let offset = committed[slot.place], offset != slot.committed || slot.position == nil {
                 slot.position = .offset(Offset(offset))
             }
             (slot.committed, slot.awaitsCommitted) = (committed[slot.place], false)
@@ -173,6 +187,7 @@ struct AssignedPartitions {
 
     func uncommitted(includesHeld: Bool) -> Positions {
         slots.compactMapValues { slot in
+            if slot.isSought, !includesHeld { return nil }
             let offset = includesHeld ? slot.offset : slot.firstHeld ?? slot.offset
             return offset == slot.committed && slot.firstUncommitted == nil
                 ? nil : offset.map { ($0, slot.serial) }
@@ -209,7 +224,7 @@ struct AssignedPartitions {
             return (
                 place,
                 paused.contains(place) && slot.offset != nil
-                    ? nil : slot.position ?? (isAdded ? .beginning : start)
+                    ? nil : slot.position ?? firstOffsets[place] ?? (isAdded ? .beginning : start)
             )
         }
     }
@@ -218,9 +233,24 @@ struct AssignedPartitions {
         firstPartitionCounts[topic] = firstPartitionCounts[topic] ?? count
     }
 
+    /// A re-created topic starts at its own committed offsets, or at its oldest record.
+    mutating func noteID(_ id: TopicID, of topic: String) {
+        guard topicIDs.updateValue(id, forKey: topic) != nil else { return }
+        (firstPartitionCounts[topic], firstOffsets) = (0, firstOffsets.filter { $0.key.topic != topic })
+        lastSerial += 1
+        for slot in slots.values where slot.place.topic == topic {
+            (slot.serial, slot.position, slot.awaitsCommitted, slot.isSought) = (
+                lastSerial, nil, hasGroup, false
+            )
+            (slot.committed, slot.firstUncommitted, slot.firstHeld) = (nil, nil, nil)
+            restart(slot.place)
+        }
+    }
+
     /// The fetcher has looked up where the partition starts.
     mutating func didLocate(_ place: TopicPartition, at offset: Offset) {
         guard let slot = slots[place], slot.offset == nil, !changed.contains(place) else { return }
+        if slot.position == nil { firstOffsets[place] = .offset(offset) }
         (slot.position, slot.isSought) = (.offset(offset), false)
         if paused.contains(place) { changed.insert(place) }
     }
@@ -238,6 +268,9 @@ struct AssignedPartitions {
     }
 
     func isCurrent(_ place: TopicPartition) -> Bool { !changed.contains(place) }
+    func hasProcessed(_ place: TopicPartition, upTo end: Offset) -> Bool {
+        slots[place].map { $0.firstHeld == nil && $0.offset ?? .max >= end.value } ?? true
+    }
     func isSought(_ place: TopicPartition) -> Bool { slots[place]?.isSought == true }
 
     /// Drops the partition's fetched records.

@@ -5,7 +5,8 @@ import Vocabulary
 /// Reads topics, alone or as a member of a consumer group. It retries through outages, and logs them.
 ///
 /// One task at a time reads. A record counts as processed when that task asks for the next one. Until then it is
-/// not committed automatically, and its partition does not move to another member.
+/// not committed automatically, and its partition does not move to another member. An operator that
+/// reads ahead, such as `buffer`, defeats that.
 public final class Consumer: AsyncSequence, Sendable {
     /// How a group divides its partitions.
     public struct GroupProtocol: Hashable, Sendable {
@@ -25,9 +26,12 @@ public final class Consumer: AsyncSequence, Sendable {
         public var readsCommitted: Bool = true
         /// Commits the processed records every second, before a partition moves, and in ``Consumer/close()``.
         public var commitsAutomatically: Bool = true
+        /// If the next offset is no longer in the log, warns and continues at the oldest record. Otherwise reads throw
+        /// `notFound` until a seek.
+        public var continuesAfterDeletedRecords: Bool = true
         /// The group's protocol.
         public var groupProtocol: GroupProtocol = .consumer
-        /// A member that holds a record for longer leaves its group, until it reads again.
+        /// A member that does not read for so long leaves its group, until it reads again.
         public var processingTimeout: Duration = .seconds(300)
         /// After this time, a classic group removes a member that has crashed.
         public var sessionTimeout: Duration = .seconds(45)
@@ -51,6 +55,9 @@ public final class Consumer: AsyncSequence, Sendable {
             }
         }
     }
+
+    private static let moved: NeedletailError = NeedletailError(
+        .conflict, "a partition with uncommitted records has moved to another member")
 
     private let buffer: RecordBuffer
     private let commits: Inbox<GroupThread.Commit>
@@ -83,7 +90,7 @@ public final class Consumer: AsyncSequence, Sendable {
         buffer = try RecordBuffer(start: options.start.start, hasGroup: group != nil)
         var ends = [
             startThread("nt-consumer") { [buffer] in
-                FetchThread(access, topics: topics, readsCommitted: options.readsCommitted, buffer).run()
+                FetchThread(access, topics: topics, options, buffer).run()
             }
         ]
         if let subscription {
@@ -131,16 +138,20 @@ public final class Consumer: AsyncSequence, Sendable {
         }
     }
 
-    /// Commits all records that the consumer has returned, in the partitions that it still has.
+    /// Commits all records that the consumer has returned.
+    /// - Throws: `conflict` if some of their partitions have moved to another member. The others are committed.
     public func commit() async throws {
         try require(group != nil, "a consumer without a group cannot commit")
-        let (positions, promise) = (
-            buffer.withPartitions { $0.uncommitted(includesHeld: true) }, Promise<Void>()
-        )
-        if positions.isEmpty { return }
-        try commits.post((positions, promise))
+        if buffer.isClosed { throw NeedletailError.closed }
         defer { extendLifetime(self) }
-        try await promise.value()
+        if case let positions = buffer.withPartitions({ $0.uncommitted(includesHeld: true) }),
+            !positions.isEmpty
+        {
+            let promise = Promise<Void>()
+            try commits.post((positions, promise))
+            try await promise.value()
+        }
+        if buffer.withPartitions({ exchange(&$0.hasDroppedUncommitted, with: false) }) { throw Self.moved }
     }
 
     /// The partitions that this consumer reads now.
@@ -152,6 +163,7 @@ public final class Consumer: AsyncSequence, Sendable {
             topics.contains(partition.topic) && partition.index >= 0,
             "the consumer does not read \(partition)")
         buffer.withPartitions { $0.seek(partition.place, to: position.start) }
+        buffer.forgetFailure()
     }
 
     /// Returns no records of these partitions until they are resumed, also after a rebalance.
@@ -171,20 +183,24 @@ public final class Consumer: AsyncSequence, Sendable {
 
     // MARK: - Transactions
 
-    func positionsForTransaction() throws -> TransactionCoordination.GroupOffsets {
+    func positionsForTransaction() throws -> (
+        offsets: TransactionCoordination.GroupOffsets, positions: AssignedPartitions.Positions
+    ) {
         try buffer.withPartitions { partitions in
             guard !partitions.hasDroppedUncommitted else {
-                throw NeedletailError(
-                    .conflict, "a partition with uncommitted records has moved to another member")
+                throw Self.moved
             }
-            return TransactionCoordination.GroupOffsets(
-                group: group ?? "", member: partitions.member,
-                offsets: partitions.uncommitted(includesHeld: true).mapValues(\.offset))
+            let positions = partitions.uncommitted(includesHeld: true)
+            return (
+                TransactionCoordination.GroupOffsets(
+                    group: group ?? "", member: partitions.member, offsets: positions.mapValues(\.offset)),
+                positions
+            )
         }
     }
 
-    func didCommit(_ positions: TransactionCoordination.GroupOffsets) {
-        buffer.withPartitions { $0.didCommit(positions.offsets) }
+    func didCommit(_ positions: AssignedPartitions.Positions) {
+        buffer.withPartitions { $0.didCommit($0.stillAssigned(positions)) }
     }
 
     func rewind() {

@@ -8,6 +8,7 @@ final class FetchThread {
     private static let checkMs: Int64 = 1000
 
     private let topics: [String]
+    private let continuesAfterDeletedRecords: Bool
     private let buffer: RecordBuffer
     private let logger: Logger
     private let driver: SocketDriver<ConsumerClient>
@@ -18,11 +19,14 @@ final class FetchThread {
     private var unlocated: Set<TopicPartition> = []
     /// These are tried again at the next check, so that an application which continues gets their error again.
     private var failed: [TopicPartition] = []
+    /// These wait until the application has processed the records before them.
+    private var failures: [TopicPartition: (error: ClientError, offset: Offset)] = [:]
     private var nextCheck: Instant = now()
 
-    init(_ access: ClusterAccess, topics: [String], readsCommitted: Bool, _ buffer: RecordBuffer) {
+    init(_ access: ClusterAccess, topics: [String], _ options: Consumer.Options, _ buffer: RecordBuffer) {
+        continuesAfterDeletedRecords = options.continuesAfterDeletedRecords
         var settings = Client.Consumer.Settings()
-        (settings.readsCommitted, settings.prefetchBytesMax) = (readsCommitted, 4 << 20)
+        (settings.readsCommitted, settings.prefetchBytesMax) = (options.readsCommitted, 4 << 20)
         settings.detectsTruncation = true
         var client = ConsumerClient(cluster: access.settings, consumer: settings)
         client.follow(topics)
@@ -41,7 +45,12 @@ final class FetchThread {
             if now() >= nextCheck { check() }
             driver.with(0) { client, _ in
                 for (place, error) in client.takeFailures() {
-                    fail(place, error, at: client.consumer.position(of: place))
+                    failures[place] = (error, client.consumer.position(of: place) ?? -1)
+                }
+                for (place, failure) in failures
+                where buffer.withPartitions({ $0.hasProcessed(place, upTo: failure.offset) }) {
+                    failures[place] = nil
+                    fail(place, failure.error, at: failure.offset)
                 }
                 for (place, offset) in client.takeTruncations() {
                     logger.warning(
@@ -66,6 +75,7 @@ final class FetchThread {
         }
         for (place, start) in partitions.takeChanges() {
             client.unassign(place)
+            failures[place] = nil
             unlocated.remove(place)
             guard let start else { continue }
             client.assign(place, from: start, until: .never)
@@ -88,9 +98,7 @@ final class FetchThread {
             }
             buffer.withPartitions { partitions in
                 partitions.notePartitionCount(topic.partitions.count, of: name)
-                for place in partitions.places where isRecreated && place.topic == name {
-                    partitions.seek(place, to: .beginning)
-                }
+                if isNew { partitions.noteID(topic.id, of: name) }
                 if partitions.hasGroup { return }
                 partitions.assign(
                     Set(
@@ -101,18 +109,19 @@ final class FetchThread {
         }
     }
 
-    private func fail(_ place: TopicPartition, _ error: ClientError, at offset: Offset?) {
+    private func fail(_ place: TopicPartition, _ error: ClientError, at offset: Offset) {
         let (isCurrent, continues) = buffer.withPartitions { partitions in
             let isCurrent = partitions.isCurrent(place)
             let continues =
-                isCurrent && error == .broker(.offsetOutOfRange, nil) && !partitions.isSought(place)
+                isCurrent && error == .broker(.offsetOutOfRange, nil) && continuesAfterDeletedRecords
+                && !partitions.isSought(place)
             if continues { partitions.seek(place, to: .beginning) }
             return (isCurrent, continues)
         }
         if continues {
             logger.warning(
                 "The next offset is not in the log; continuing at its oldest record, which skips or repeats records.",
-                metadata: ["partition": "\(place)", "offset": "\(offset ?? -1)"])
+                metadata: ["partition": "\(place)", "offset": "\(offset)"])
         } else if isCurrent {
             failed.append(place)
             buffer.report(NeedletailError(error, about: "\(place)"))

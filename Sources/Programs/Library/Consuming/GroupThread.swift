@@ -24,8 +24,9 @@ final class GroupThread {
     private var outage: OutageLog
     private var assignment: Set<TopicPartition> = []
     private var commits: [(commit: Commit, deadline: Instant)] = []
+    private var isJoining: Bool = false
     private var nextCommit: Instant = now()
-    private var held: (serial: Int?, since: Instant) = (nil, now())
+    private var lastRead: (serial: Int?, since: Instant) = (nil, now())
 
     init(
         _ access: ClusterAccess, _ subscription: GroupSubscription, isClassic: Bool,
@@ -45,7 +46,9 @@ final class GroupThread {
         // This loop retries, so that no other request holds up the heartbeats.
         connection.retryMs = Self.retryMs
         var closedAt: Instant?
-        connection.checkCancellation = {
+        connection.checkCancellation = { [unowned self] in
+            // A join can take minutes, and a member in one has nothing to commit.
+            if isClassic, isJoining, inbox.isClosed { throw NeedletailError.closed }
             if inbox.isClosed { closedAt = closedAt ?? now() }
             if now().milliseconds(since: closedAt ?? now()) > Self.closeMs { throw NeedletailError.closed }
         }
@@ -63,6 +66,7 @@ final class GroupThread {
         }
         for commit in commits.map(\.commit) + inbox.take() { commit.promise.fail(NeedletailError.closed) }
         connection.retryMs = Self.closeMs
+        connection.dropAbandonedRequests()
         do {
             try commitProcessed()
             try member.leave()
@@ -111,6 +115,8 @@ final class GroupThread {
     private func heartbeat() throws {
         let isAdopted = member.assignment == assignment && !buffer.withPartitions { $0.hasRevoked }
         guard member.isDue(at: now(), isAdopted: isAdopted) else { return }
+        isJoining = isAdopted && member.awaitsAdoption
+        defer { isJoining = false }
         if try !member.heartbeat(isAdopted: isAdopted) {
             logger.warning(
                 "The member was removed from the group; joining again. Uncommitted records are read again.")
@@ -126,12 +132,15 @@ final class GroupThread {
     }
 
     private func leaveIfStuck() throws -> Bool {
-        let serial = buffer.withPartitions { $0.heldSerial }
-        if serial == nil || serial != held.serial { held = (serial, now()) }
-        guard now().milliseconds(since: held.since) > subscription.rebalanceTimeoutMs else { return false }
+        let serial = buffer.readSerial
+        if serial == nil || serial != lastRead.serial { lastRead = (serial, now()) }
+        guard now().milliseconds(since: lastRead.since) > subscription.rebalanceTimeoutMs else {
+            return false
+        }
         if member.identity.epoch > 0 {
             logger.warning(
-                "A record was not processed within processingTimeout; leaving the group until the next read.")
+                "The application did not read within processingTimeout; leaving the group until the next read."
+            )
             try commitProcessed()
             dropAll()
             try member.leave()
@@ -152,22 +161,27 @@ final class GroupThread {
         guard commitsAutomatically,
             let refusal = try commit(buffer.withPartitions { $0.uncommitted(includesHeld: false) })
         else { return }
-        if refusal.kind != .conflict, refusal.kind != .notFound { buffer.report(refusal) }
+        if refusal.kind != .conflict { buffer.report(refusal) }
         logger.warning(
             "The commit was refused; records may be read again.", metadata: ["reason": "\(refusal)"])
     }
 
     /// - Returns: a refusal that a retry does not cure.
     private func commit(_ positions: AssignedPartitions.Positions) throws -> NeedletailError? {
-        let offsets = buffer.withPartitions { $0.stillAssigned(positions) }
+        let (offsets, ids) = buffer.withPartitions { ($0.stillAssigned(positions), $0.topicIDs) }
         let results =
             offsets.isEmpty
             ? []
             : try GroupOperations(connection).commit(
-                offsets, for: subscription.group, member: member.identity)
+                offsets, for: subscription.group, member: member.identity, topicIDs: ids)
         let stored = Set(results.filter { $0.error == .none }.map(\.place))
-        buffer.withPartitions { $0.didCommit(offsets.filter { stored.contains($0.key) }) }
-        guard let (place, code) = results.first(where: { $0.error != .none }) else {
+        buffer.withPartitions { $0.didCommit($0.stillAssigned(positions).filter { stored.contains($0.key) }) }
+        // A deleted topic needs no offsets.
+        guard
+            let (place, code) = results.first(where: {
+                ![.none, .unknownTopicOrPartition, .unknownTopicId].contains($0.error)
+            })
+        else {
             return offsets.count < positions.count
                 ? NeedletailError(.conflict, "a partition has moved to another member") : nil
         }

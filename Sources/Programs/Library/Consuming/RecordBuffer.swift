@@ -15,6 +15,7 @@ final class RecordBuffer: Sendable {
         var waiter: Promise<Void>?
         var failure: NeedletailError?
         var isClosed: Bool = false
+        var readCount: Int = 0
     }
 
     let fetcherWakeup: Wakeup
@@ -27,10 +28,16 @@ final class RecordBuffer: Sendable {
 
     var isClosed: Bool { state.withLock { $0.isClosed } }
 
+    /// Changes whenever the application reads. Nil while it waits for records.
+    var readSerial: Int? { state.withLock { $0.waiter?.isComplete == false ? nil : $0.readCount } }
+
     func close() {
         update { $0.isClosed = true }
         fetcherWakeup.signal()
     }
+
+    /// A failure that still holds is reported again.
+    func forgetFailure() { update { $0.failure = nil } }
 
     /// The next read throws it.
     func report(_ error: NeedletailError) { update { $0.failure = $0.failure ?? error } }
@@ -46,6 +53,7 @@ final class RecordBuffer: Sendable {
         return try update { state in
             if state.isClosed { return .closed }
             try require(state.waiter?.isComplete != false, "another task is reading from the consumer")
+            state.readCount += 1
             if let failure = state.failure.take() { throw failure }
             if let records = try state.partitions.take(atMost: count, copy) { return .records(records) }
             let arrival = Promise<Void>()

@@ -11,7 +11,7 @@ public final class Producer: Sendable {
         fileprivate let codec: Codec
 
         /// No compression.
-        public static let none: Compression = Compression(codec: .none)
+        public static let uncompressed: Compression = Compression(codec: .none)
         /// gzip.
         public static let gzip: Compression = Compression(codec: .gzip)
         /// Snappy.
@@ -25,7 +25,7 @@ public final class Producer: Sendable {
     /// Batching, limits and transactions.
     public struct Options: Sendable {
         /// The codec of the batches.
-        public var compression: Compression = .none
+        public var compression: Compression = .uncompressed
         /// How long a record waits for others to join its batch.
         public var linger: Duration = .milliseconds(5)
         /// The size of a full batch, before compression.
@@ -36,7 +36,7 @@ public final class Producer: Sendable {
         public var deliveryTimeout: Duration = .seconds(120)
         /// Enables transactions, and fences earlier producers with the same id.
         public var transactionalID: String?
-        /// The broker aborts a transaction that is open for longer.
+        /// The broker aborts a transaction that is open for longer, and may fence its producer.
         public var transactionTimeout: Duration = .seconds(60)
 
         /// Creates the defaults.
@@ -136,14 +136,16 @@ public final class Producer: Sendable {
             consumer?.acceptsTransactions != false,
             "the consumer needs a group, and commitsAutomatically = false")
         let number = lastTransaction.add(1, ordering: .relaxed).newValue
+        // A refused call must not rewind the consumer of a running transaction.
+        let begun = try queue.post { .begin(number, $0) }
         do {
-            try await queue.post { .begin(number, $0) }.value()
+            try await begun.value()
             let value = try await body(Transaction(producer: self, number: number))
             try await flush()
             try Task.checkCancellation()
-            let positions = try consumer?.positionsForTransaction()
-            try await queue.post { .commit(positions, $0) }.valueIgnoringCancellation()
-            if let positions { consumer?.didCommit(positions) }
+            let consumed = try consumer?.positionsForTransaction()
+            try await queue.post { .commit(consumed?.offsets, $0) }.valueIgnoringCancellation()
+            if let consumed { consumer?.didCommit(consumed.positions) }
             return value
         } catch {
             consumer?.rewind()

@@ -1,18 +1,21 @@
 import Admin
 import Client
 import ClientRuntime
+import Logging
 import Vocabulary
 
 /// Feeds a `ProducerClient` from a `SendQueue`, and runs the transactions.
 final class ProducerThread {
-    private typealias Parked = (item: SendQueue.Item, id: Int, since: Instant)
+    private typealias Parked = (item: SendQueue.Item, id: Int, since: Instant, viewAge: Int)
 
+    private static let refreshesMax: Int = 5
     private static let parkedPollMs: Int64 = 100
 
     private let access: ClusterAccess
     private let queue: SendQueue
     private var settings: Client.Producer.Settings
     private var driver: SocketDriver<ProducerClient>
+    private lazy var outage: OutageLog = OutageLog(access.logger, "Cannot send records; retrying.")
     private var deliveries: Deliveries
     private var coordination: TransactionCoordination?
     private var openTransaction: Int?
@@ -33,11 +36,13 @@ final class ProducerThread {
         driver = SocketDriver(
             ProducerClient(cluster: access.settings, producer: settings), tls: access.tls,
             wakeup: queue.wakeup)
-        coordination = transactions.map { id, timeoutMs in
-            let connection = ThreadConnection(access, wakeup: nil)
-            connection.checkCancellation = { if now() >= queue.giveUpAt { throw NeedletailError.closed } }
-            return TransactionCoordination(id: id, timeoutMs: timeoutMs, connection)
-        }
+        guard let (id, timeoutMs) = transactions else { return }
+        let connection = ThreadConnection(access, wakeup: nil)
+        coordination = TransactionCoordination(id: id, timeoutMs: timeoutMs, connection)
+        // This aborts a predecessor's transaction, which consumers may be waiting for. The first transaction reports a failure.
+        connection.checkCancellation = { if queue.isClosed { throw NeedletailError.closed } }
+        try? begin()
+        connection.checkCancellation = { if now() >= queue.giveUpAt { throw NeedletailError.closed } }
     }
 
     func run() {
@@ -84,6 +89,7 @@ final class ProducerThread {
             defer { reports = client.takeReports() }
             return deliveries.isFlushing ? client.flush(at: now) : client.step(.woke, at: now)
         }
+        if deliveries.openCount > 0 { outage.update(driver.machines[0].cluster.unreachable) }
         for report in reports { deliveries.finish(report) }
         return !reports.isEmpty
     }
@@ -102,7 +108,7 @@ final class ProducerThread {
         case .full: return false
         case .unknownPlace:
             guard parkedBytes < settings.bufferBytesMax else { return false }
-            parked[item.topic, default: []].append((item, id, now))
+            parked[item.topic, default: []].append((item, id, now, client.cluster.viewAge))
             parkedBytes += item.byteCount
         }
         deliveries.open(item.receipt)
@@ -112,14 +118,16 @@ final class ProducerThread {
     private func unpark(
         _ topic: String, into client: inout ProducerClient, refusal: NeedletailError?, at now: Instant
     ) {
-        while let (item, id, since) = parked[topic]?.first {
+        while let (item, id, since, viewAge) = parked[topic]?.first {
             switch client.append(item.record, to: topic, id: id, at: now) {
             case .accepted: break
             case .full: return
             case .unknownPlace:
                 guard
                     let error = refusal
-                        ?? problem(of: item, in: client.cluster, afterMs: now.milliseconds(since: since))
+                        ?? problem(
+                            of: item, in: client.cluster, afterMs: now.milliseconds(since: since),
+                            refreshes: client.cluster.viewAge - viewAge)
                 else { return client.refreshMetadata() }
                 deliveries.fail([id], NeedletailError(error, about: "topic \(topic)"))
             }
@@ -130,7 +138,9 @@ final class ProducerThread {
     }
 
     /// Nil while the metadata may still arrive.
-    private func problem(of item: SendQueue.Item, in cluster: Cluster, afterMs waitedMs: Int64)
+    private func problem(
+        of item: SendQueue.Item, in cluster: Cluster, afterMs waitedMs: Int64, refreshes: Int
+    )
         -> NeedletailError?
     {
         guard let code = cluster.view.topics[item.topic]?.error else {
@@ -139,7 +149,8 @@ final class ProducerThread {
                 : NeedletailError(
                     .unavailable, cluster.unreachable ?? "no broker responds; check servers, tls and sasl")
         }
-        if code == .none || code.isRetriable,
+        // A wrong partition holds up its topic's other records.
+        if code == .none ? refreshes < Self.refreshesMax : code.isRetriable,
             waitedMs < min(settings.deliveryTimeoutMs, access.settings.requestTimeoutMs)
         {
             return nil
@@ -156,10 +167,7 @@ final class ProducerThread {
         case .begin(let number, let promise):
             promise.complete {
                 if openTransaction != nil { try abort() }
-                if try coordination?.begin() == true {
-                    settings.transaction = coordination?.identity
-                    stop(.closed)
-                }
+                try begin()
                 (openTransaction, stopReason) = (number, nil)
                 deliveries.forgetFailures()
             }
@@ -175,6 +183,12 @@ final class ProducerThread {
         case .abort(let number, let promise):
             promise.complete { if openTransaction == number { try abort() } }
         }
+    }
+
+    private func begin() throws {
+        guard try coordination?.begin() == true else { return }
+        settings.transaction = coordination?.identity
+        stop(.closed)
     }
 
     private func abort() throws {

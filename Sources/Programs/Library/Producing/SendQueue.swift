@@ -123,6 +123,7 @@ final class SendQueue: Sendable {
 
     // MARK: - For the thread
 
+    var isClosed: Bool { state.withLock { $0.isClosed } }
     var giveUpAt: Instant { state.withLock { $0.giveUpAt } }
 
     /// After entries, the thread must call again within `pollMs`.

@@ -16,6 +16,11 @@ public final class Queue: Sendable {
         public let record: ConsumerRecord
         /// 1 for the first delivery.
         public let attempt: Int
+
+        /// Creates a delivery, for the tests of a handler.
+        public init(record: ConsumerRecord, attempt: Int = 1) {
+            (self.record, self.attempt) = (record, attempt)
+        }
     }
 
     /// A handler throws this to give a task up without further attempts.

@@ -51,7 +51,8 @@ extension Promise<Void> {
     /// Succeeds by itself at the deadline.
     func value(by deadline: ContinuousClock.Instant) async throws {
         let timer = Task {
-            try await Task.sleep(until: deadline)
+            // A cancelled sleep keeps its memory until its time.
+            while .now < deadline { try await Task.sleep(until: min(deadline, .now + .seconds(1))) }
             succeed(())
         }
         defer { timer.cancel() }

@@ -10,7 +10,7 @@ final class ThreadConnection: MetadataConnection {
     var retryMs: Int64
     /// Called during every wait, and throws to end the operation.
     var checkCancellation: () throws -> Void = {}
-    private let driver: SocketDriver<AdminClient>
+    private var driver: SocketDriver<AdminClient>
     private let wakeup: Wakeup?
     private var wasWoken: Bool = false
     private var abandoned: [Int] = []
@@ -75,6 +75,14 @@ final class ThreadConnection: MetadataConnection {
         driver.with(0) { client, _ in client.refresh() }
         let limit = now().adding(milliseconds: Self.pauseMs)
         while now() < limit { try poll(until: limit) }
+    }
+
+    /// Later requests would wait behind them.
+    func dropAbandonedRequests() {
+        if abandoned.isEmpty { return }
+        (driver, abandoned) = (
+            SocketDriver(AdminClient(cluster.settings), tls: driver.tls, wakeup: wakeup), []
+        )
     }
 
     /// Returns at once if the thread was woken during an operation.

@@ -17,6 +17,13 @@ public struct Znode: Equatable, Sendable {
 /// Reads are retried. A write whose connection breaks throws `unavailable`, and may have been applied. When the
 /// session expires, its ephemeral znodes are gone; the client logs that and opens a new one.
 public final class Coordination: Sendable {
+    /// One period of leading.
+    public struct Leadership: Sendable {
+        /// Rises with each leader. A paused process notices its loss late, so a system that the leader writes to
+        /// should refuse lower terms.
+        public let term: Int64
+    }
+
     private let session: ZnodeSession
     private let end: Promise<Void>
 
@@ -46,13 +53,13 @@ public final class Coordination: Sendable {
             inbox: try Inbox(),
             timeoutMs: Int64(try configuration.requestTimeout.milliseconds(of: "requestTimeout")))
         end = startThread("nt-znodes") { [settings, session] in
-            ZnodeThread(settings, tls: tls, session.inbox, configuration.logger).run()
+            ZnodeThread(settings, tls: tls, session.inbox, configuration.logger).run(session.leaders)
         }
     }
 
     deinit { session.inbox.close() }
 
-    /// Ends the session, which deletes its ephemeral znodes.
+    /// Ends the session, which deletes its ephemeral znodes. It first cancels a leader, and waits for it.
     public func close() async {
         session.inbox.close()
         try? await end.valueIgnoringCancellation()
@@ -61,7 +68,7 @@ public final class Coordination: Sendable {
     /// Creates a znode and its missing parents, with an ACL that allows everything.
     /// - Parameters:
     ///   - path: absolute.
-    ///   - data: at most about 1 MB.
+    ///   - data: at most 1 MB.
     ///   - ephemeral: deletes it when the session ends.
     ///   - sequential: appends a rising number to its name.
     /// - Returns: its path.
@@ -86,6 +93,7 @@ public final class Coordination: Sendable {
     /// Replaces a znode's data. With `ifVersion`, another version throws `conflict`.
     public func set(_ path: String, data: [UInt8], ifVersion version: Int? = nil) async throws {
         defer { extendLifetime(self) }
+        try ZnodeSession.checkSize(of: data)
         try await session.write(
             .setData(SetDataRequest(path: path, data: data, version: Int32(clamping: version ?? -1))), path)
     }
@@ -122,16 +130,20 @@ public final class Coordination: Sendable {
     ///
     /// - Parameters:
     ///   - path: a znode that only this election uses.
-    ///   - body: gets a number that rises with each leader. A paused process notices its loss late, so a system
-    ///     that the leader writes to should refuse lower numbers.
+    ///   - body: the leader's work.
     public func withLeadership<Value: Sendable>(
-        path: String, _ body: @escaping @Sendable (_ term: Int64) async throws -> Value
+        path: String, _ body: @escaping @Sendable (Leadership) async throws -> Value
     ) async throws -> Value {
         defer { extendLifetime(self) }
         let candidacy = Candidacy(session, path: path)
         do {
             let (term, doubt) = try await candidacy.waitForLeadership()
-            let (result, isInDoubt) = await run(until: doubt) { try await body(term) }
+            session.leaders.count.add(1, ordering: .sequentiallyConsistent)
+            let (result, isInDoubt) = await run(until: doubt) {
+                if doubt.isComplete { throw CancellationError() }
+                return try await body(Leadership(term: term))
+            }
+            session.leaders.count.subtract(1, ordering: .sequentiallyConsistent)
             if isInDoubt {
                 throw NeedletailError(
                     .fenced, "\(path): the session is in doubt, so another process may lead")

@@ -1,11 +1,18 @@
 import ClientRuntime
+import Synchronization
 import Vocabulary
 import ZooKeeper
 
 /// The requests of `Coordination`, from the side of its tasks.
 struct ZnodeSession: Sendable {
+    /// Counts the running bodies of `withLeadership`.
+    final class Leaders: Sendable {
+        let count: Atomic<Int> = Atomic(0)
+    }
+
     let inbox: Inbox<ZnodeThread.Call>
     let timeoutMs: Int64
+    let leaders: Leaders = Leaders()
 
     /// A request with a watch waits through any outage.
     /// - Parameter watch: succeeds when the path's watch fires after the reply, or the connection is lost.
@@ -28,6 +35,11 @@ struct ZnodeSession: Sendable {
         return result
     }
 
+    /// A server closes the connection of a larger request, which would also end a leadership.
+    static func checkSize(of data: [UInt8]) throws {
+        try require(data.count <= 1_000_000, "a znode holds at most 1,000,000 bytes")
+    }
+
     @discardableResult
     func write(_ request: ZooKeeperRequest, _ path: String) async throws -> ZooKeeperReply {
         let reply = try await call(request, path, isRepeatable: false).reply
@@ -36,6 +48,7 @@ struct ZnodeSession: Sendable {
     }
 
     func create(_ path: String, data: [UInt8], mode: CreateMode) async throws -> String {
+        try Self.checkSize(of: data)
         let request = ZooKeeperRequest.create(CreateRequest(path: path, data: data, mode: mode))
         if case .created(let created, _) = try await call(request, path, isRepeatable: false).reply {
             return created

@@ -1,6 +1,7 @@
 import Client
 import ClientRuntime
 import Logging
+import Synchronization
 import TLS
 import Vocabulary
 import ZooKeeper
@@ -43,7 +44,7 @@ final class ZnodeThread {
     private var client: ZooKeeperClient { driver.machines[0] }
     private var hasEnded: Bool { if case .ended = client.state { true } else { false } }
 
-    func run() {
+    func run(_ leaders: ZnodeSession.Leaders) {
         while !inbox.isClosed {
             unsent += inbox.take()
             var outputs: [ZooKeeperClient.Output] = []
@@ -62,6 +63,12 @@ final class ZnodeThread {
         }
         for call in unsent + sent.values + inbox.take() { call.promise.fail(NeedletailError.closed) }
         signalAll()
+        // A successor must not start beside a cancelled leader. If that takes too long, the session is left to expire.
+        let patience = now().adding(milliseconds: Int64(client.settings.sessionTimeoutMs))
+        while leaders.count.load(ordering: .sequentiallyConsistent) > 0 {
+            guard now() < patience else { return }
+            driver.turn(until: now().adding(milliseconds: 10), clearing: inbox.wakeup)
+        }
         driver.with(0) { client, _ in client.close() }
         let limit = now().adding(milliseconds: Self.closeMs)
         while !hasEnded, now() < limit { driver.turn(until: limit, clearing: inbox.wakeup) }

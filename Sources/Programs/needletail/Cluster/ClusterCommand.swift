@@ -52,6 +52,10 @@ struct QuorumView {
         while now() < limit {
             let result = try session.callEach(AdminRequests.describeQuorum(), to: [.any], withinMs: (limit - now()) / 1_000_000)[0]
             if case .failure(.timedOut) = result { break }
+            if case .failure(let error) = result, error.isRetriable {
+                try session.prepareRetry()
+                continue
+            }
             let response = try result.get()
             if !ErrorCode.of(response.errorCode).isRetriable {
                 try self.init(response)

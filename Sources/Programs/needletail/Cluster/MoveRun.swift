@@ -44,7 +44,7 @@ struct MoveRun {
         } catch {
             complain("Reassignments in progress will continue. Run the command again to move the rest.")
             // After an interrupt the session asks for nothing more.
-            try MoveOperations(AdminSession(connection)).restore(before)
+            try MoveOperations(AdminSession(connection, knownBrokers: Array(session.view.brokers.values))).restore(before)
             throw error
         }
         try operations.restore(before)

@@ -7,6 +7,7 @@ import Vocabulary
 /// Explains why a command keeps waiting: a partition without a leader cannot be copied.
 struct StalledMoveWarning {
     private var reported: Set<TopicPartition> = []
+    private var absent: Set<Int32> = []
     private var nextCheck = now()
 
     private static let intervalMs: Int64 = 2000
@@ -16,6 +17,12 @@ struct StalledMoveWarning {
         guard !reassignments.topics.isEmpty, now() >= nextCheck else { return }
         nextCheck = now().adding(milliseconds: Self.intervalMs)
         let view = try session.refresh(topics: reassignments.topics.map(\.name))
+        for id in reassignments.topics.flatMap(\.partitions).flatMap(\.addingReplicas)
+        where view.brokers[BrokerID(id)] == nil && absent.insert(id).inserted {
+            complain(
+                "warning: replicas cannot move to broker \(id), which is not running. Start it, or choose others with 'needletail topic reassign'."
+            )
+        }
         let moving = reassignments.topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partitionIndex) }
         }

@@ -99,6 +99,7 @@ struct ConsumeCommand: ParsableCommand {
             ConsumerClient(cluster: cluster, consumer: settings), tls: try connection.config.load().kafkaTLS,
             topics: Set(topics).sorted(), format: format, countMax: count)
         let places = try loop.topics.flatMap { try loop.places(partition, of: $0) }
+        if case .offset(let offset) = until, offset >= 1_000_000_000_000 { complain("warning: --until \(offset) means an offset; for a time, use time:\(offset)") }
         if let until {
             let session = try AdminSession(connection)
             try session.refresh(topics: loop.topics)
