@@ -118,6 +118,7 @@ struct RecordChecks {
             _ = try await leaving.read(4)
             await leaving.close()
             try await expect(admin.committedOffsets(ofGroup: group), [first: 3])
+            try await expect(.closed) { try await leaving.commit() }
 
             options.processingTimeout = .seconds(2)
             let slow = try Consumer(cluster, topics: [topic], group: group, options: options)

@@ -2,7 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import ClientRuntime
-package import Messages
+import Messages
 package import Metadata
 import SecurityAdmin
 import Vocabulary

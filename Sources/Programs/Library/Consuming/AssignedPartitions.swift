@@ -36,7 +36,9 @@ struct AssignedPartitions {
     let hasGroup: Bool
     var member: (id: String, epoch: Int32) = ("", -1)
     /// The application's output from those records must not be committed.
-    var hasDroppedUncommitted: Bool = false
+    private(set) var hasDroppedUncommitted: Bool = false
+    /// Their partitions, until those return records again.
+    private var dropped: Set<TopicPartition> = []
     private let start: ReadStart
     private var slots: [TopicPartition: Slot] = [:]
     private var lastSerial: Int = 0
@@ -83,6 +85,7 @@ struct AssignedPartitions {
         decoded.removeAll(keepingCapacity: true)
         decodedIndex = 0
         guard let place = chunks.first?.place, let slot = slots[place] else { return false }
+        dropped.remove(place)
         while decoded.count < count, let index = chunks.firstIndex(where: { $0.place == place }) {
             guard
                 try decode(
@@ -135,9 +138,15 @@ struct AssignedPartitions {
         }
     }
 
+    /// - Returns: whether returned records can no longer be committed.
+    mutating func takeLoss() -> Bool {
+        hasDroppedUncommitted = false
+        return !exchange(&dropped, with: []).isEmpty
+    }
+
     /// After a failed transaction, which may have committed nevertheless.
     mutating func rewind() {
-        hasDroppedUncommitted = false
+        _ = takeLoss()
         for slot in slots.values {
             guard let first = slot.firstUncommitted.take() else { continue }
             (slot.position, slot.awaitsCommitted, slot.firstHeld) = (.offset(Offset(first)), true, nil)
@@ -169,7 +178,10 @@ struct AssignedPartitions {
 
     mutating func dropRevoked() {
         for slot in slots.values where slot.isRevoked {
-            if slot.firstUncommitted != nil { hasDroppedUncommitted = true }
+            if slot.firstUncommitted != nil {
+                hasDroppedUncommitted = true
+                dropped.insert(slot.place)
+            }
             slots[slot.place] = nil
         }
     }

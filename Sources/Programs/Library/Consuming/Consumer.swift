@@ -151,7 +151,7 @@ public final class Consumer: AsyncSequence, Sendable {
             try commits.post((positions, promise))
             try await promise.value()
         }
-        if buffer.withPartitions({ exchange(&$0.hasDroppedUncommitted, with: false) }) { throw Self.moved }
+        if buffer.withPartitions({ $0.takeLoss() }) { throw Self.moved }
     }
 
     /// The partitions that this consumer reads now.
