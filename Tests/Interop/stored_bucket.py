@@ -24,7 +24,11 @@ def write(directory: Path) -> None:
         cluster.start().create("t", [[1]], TIERED | {"retention.ms": "-1", "segment.ms": "1"})
         cluster.create("c", [[1]], COMPACTED)
         producer = transactional_producer(cluster, "writer")
-        for values, end in (VALUES, producer.commit_transaction), ([b"aborted"], producer.abort_transaction), ([b"open"], None):
+        for values, end in (
+            (VALUES, producer.commit_transaction),
+            ([b"aborted"], producer.abort_transaction),
+            ([b"open"], None),
+        ):
             producer.begin_transaction()
             for index, value in enumerate(values):
                 for name in "t", "c":
