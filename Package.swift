@@ -131,7 +131,7 @@ let modules: [Module] = [
     Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "CCrypto", "CSSL"]),
     Module(layer: .host, name: "HTTPClients", optimization: .size, uses: ["Vocabulary", "Platform", "TLS"]),
-    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS", "CLinux"]),
+    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS"]),
     Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
          packages: ["Logging"]),
     Module(layer: .host, name: "HTTPServing", uses: ["Vocabulary", "CEvent", "Platform", "TLS", "Host"]),

@@ -3,7 +3,7 @@
 
     .venv/bin/python bench/tiered_storage.py NEEDLETAIL [--only read produce move segments]
 
-Run it on an idle machine. The store runs at low priority on /dev/shm, because a real one has its own CPUs and disks.
+Run it on an idle machine. The bucket is in /dev/shm, because a real store does not share the brokers' disk.
 """
 
 import argparse
@@ -48,7 +48,7 @@ def properties(url: str) -> dict[str, Any]:
 def on_s3(brokers: int, delay_ms: float) -> Iterator[tuple[Cluster, Bucket]]:
     """The bucket's requests are delayed too."""
     with (
-        s3_server(MEMORY, niceness=19) as bucket,
+        s3_server(MEMORY) as bucket,
         fault_proxy(bucket, delay_ms / 1000) as proxy,
         tempfile.TemporaryDirectory() as directory,
     ):

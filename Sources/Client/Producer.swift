@@ -99,6 +99,8 @@ package struct Producer {
     var lastToken = 0
     var firstLane = 0  // Whose turn it is to be first in a request.
     private var partitioner: Partitioner
+    /// Records without a key stay in one lane for a while, which spares hashing the name.
+    private var lastLane: Int = 0
 
     package init(_ settings: Settings) {
         invariant(settings.acks != 0 || !settings.isIdempotent, "idempotence needs acks=all")
@@ -128,13 +130,13 @@ package struct Producer {
         let index = lane(of: TopicPartition(topic: name, partition: number))
         if lanes[index].isEmpty { activeLanes.append(index) }
         // One that does not fit closes the batch before it; one too large for any batch goes alone.
-        if let size = lanes[index].open?.builder.sizeInBytes, size + bytes > settings.batchBytes {
+        if lanes[index].openBytes + bytes > settings.batchBytes {
             seal(index)
         }
         let lane = lanes[index]
         let added = lane.append(record, id: id, make: { makeBuilder(capacity: lane.lastBatchBytes + 1024) }, at: now)
         bufferedBytes += added
-        if lanes[index].open!.builder.sizeInBytes >= settings.batchBytes { seal(index) }
+        if lane.openBytes >= settings.batchBytes { seal(index) }
         return .accepted
     }
 
@@ -145,7 +147,11 @@ package struct Producer {
     }
 
     private mutating func lane(of place: TopicPartition) -> Int {
-        if let index = laneOf[place] { return index }
+        if lastLane < lanes.count, lanes[lastLane].place == place { return lastLane }
+        if let index = laneOf[place] {
+            lastLane = index
+            return index
+        }
         lanes.append(ProducerLane(place: place))
         laneOf[place] = lanes.count - 1
         return lanes.count - 1

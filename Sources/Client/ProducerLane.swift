@@ -40,28 +40,31 @@ final class ProducerLane {
     /// The size of the smallest batch of several records that the broker rejected as too large.
     var rejectedBytes = Int.max
     private(set) var lastBatchBytes: Int = 0
+    /// The size of the open batch, or 0. Reading it through `open` would copy the builder.
+    private(set) var openBytes: Int = 0
     private var nextSerial = 0
 
     init(place: TopicPartition) { self.place = place }
 
-    var isEmpty: Bool { open == nil && sealed.isEmpty && inFlight.isEmpty }
+    var isEmpty: Bool { openBytes == 0 && sealed.isEmpty && inFlight.isEmpty }
 
     var oldestSealedAt: Instant? { sealed.isEmpty ? nil : sealed[0].createdAt }
 
     /// - Returns: how many bytes more are held.
     func append(_ record: RecordToSend, id: Int, make: () -> BatchBuilder, at now: Instant) -> Int {
-        let before = open?.builder.sizeInBytes ?? 0
-        if open == nil { open = Open(builder: make(), openedAt: now) }
+        let before = openBytes
+        if before == 0 { open = Open(builder: make(), openedAt: now) }
         open!.builder.append(
             timestamp: record.timestamp.milliseconds, key: record.key, value: record.value,
             headers: record.headers.map { (key: $0.keyBytes, value: $0.value) })
         open!.ids.append(id)
-        return open!.builder.sizeInBytes - before
+        openBytes = open!.builder.sizeInBytes
+        return openBytes - before
     }
 
     func seal() {
         guard var closing = open.take() else { return }
-        lastBatchBytes = closing.builder.sizeInBytes
+        (lastBatchBytes, openBytes) = (openBytes, 0)
         sealed.append(
             Batch(
                 serial: nextSerial, bytes: closing.builder.finish(baseOffset: 0), ids: closing.ids,

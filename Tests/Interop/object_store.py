@@ -173,7 +173,7 @@ def _create(bucket: Bucket, server: subprocess.Popen[bytes]) -> bool:
 
 
 @contextmanager
-def s3_server(parent: Path | None = None, niceness: int = 0) -> Iterator[Bucket]:
+def s3_server(parent: Path | None = None) -> Iterator[Bucket]:
     """An empty bucket, stored in a temporary directory in `parent`. Skips the test if there is no server."""
     executable = program() or pytest.skip(f"needs {server_kind()}, or micromamba to install it")
     bucket = Bucket(free_port())
@@ -188,7 +188,6 @@ def s3_server(parent: Path | None = None, niceness: int = 0) -> Iterator[Bucket]
             "MINIO_CALLHOME_ENABLE": "off",
         }
         command = [executable, *_arguments(Path(home), bucket.port)]
-        command = ["nice", "-n", str(niceness), *command]
         with subprocess.Popen(command, cwd=home, env=environment, stdout=log, stderr=log) as server:
             try:
                 if not _create(bucket, server):

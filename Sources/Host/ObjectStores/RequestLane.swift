@@ -1,4 +1,3 @@
-import CLinux
 import Glibc
 import HTTPClients
 import Platform
@@ -44,8 +43,6 @@ final class RequestLane: Sendable {
             if state.threads < min(threadsMax, state.busyThreads + state.queue.count) {
                 state.threads += 1
                 HostThread.startWithoutSignals(name) { [self] in
-                    // Hashing and copying whole objects must not delay the event loops.
-                    nt_lower_thread_priority()
                     while runNext() {}
                 }
             }

@@ -109,5 +109,5 @@ package func text(_ frame: RawSpan, _ place: Range<Int>, _ field: StaticString =
 @usableFromInline
 @inline(never)
 package func copy(_ frame: RawSpan, _ place: Range<Int>) -> [UInt8] {
-    frame.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> [UInt8] in [UInt8](bytes[place]) }
+    frame.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> [UInt8] in [UInt8](UnsafeRawBufferPointer(rebasing: bytes[place])) }
 }

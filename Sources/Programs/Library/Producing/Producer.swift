@@ -55,7 +55,7 @@ public final class Producer: Sendable {
         }
 
         /// Like ``Producer/submit(_:)``. If the record fails, the transaction does.
-        public func submit(_ record: ProducerRecord) async throws {
+        public nonisolated(nonsending) func submit(_ record: ProducerRecord) async throws {
             try await producer.queue.add(record, in: number, receipt: nil)
         }
     }
@@ -99,7 +99,7 @@ public final class Producer: Sendable {
     }
 
     /// Returns when the record is buffered, and waits only while the buffer is full. ``flush()`` reports a failure.
-    public func submit(_ record: ProducerRecord) async throws {
+    public nonisolated(nonsending) func submit(_ record: ProducerRecord) async throws {
         try await queue.add(record, in: nil, receipt: nil)
     }
 

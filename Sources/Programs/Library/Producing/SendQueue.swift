@@ -52,8 +52,9 @@ final class SendQueue: Sendable {
         wakeup = try Wakeup()
     }
 
-    func add(_ record: ProducerRecord, in transaction: Int?, receipt: Promise<DeliveryReceipt>?) async throws
-    {
+    nonisolated(nonsending) func add(
+        _ record: ProducerRecord, in transaction: Int?, receipt: Promise<DeliveryReceipt>?
+    ) async throws {
         let item = Item(
             record: record.outgoing, topic: record.topic, byteCount: record.byteCount, receipt: receipt)
         try require(name: record.topic, of: "a topic's name")
