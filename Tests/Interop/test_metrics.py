@@ -204,7 +204,7 @@ def test_metrics_group_lag_and_group_reset_agree(cluster, groups):
     for group in ("partial", "expired", "reset"):
         preview = cluster.tool("group", "reset", group, "--to", "latest", "--dry-run", "--json")
         moves = [json.loads(line) for line in preview.splitlines()]
-        assert [move["to"] - (move["from"] or 4 + move["partition"]) for move in moves] == LAGS[group]
+        assert [move["to"] - max(move["from"] or 0, 4 + move["partition"]) for move in moves] == LAGS[group]
     ages = lags(cluster, "group_lag_seconds")
     assert all((0 < ages[key] < 600) == (lag > 0) for key, lag in expected.items()), ages
 
