@@ -141,25 +141,24 @@ final class ObjectCollection {
     private func findPartitions(of source: RemoteSource, then next: @escaping () -> Void) {
         let prefix = BucketLayout(source.history).topics
         steps.send(.listDirectories(prefix: prefix), at: source.url) { [self] listed in
-            var unused: [TopicID] = []
+            var topicsToList: [TopicID] = []
             for id in listed.keys.compactMap({ UUID128($0) }) {
                 let keys = (0..<(image.topic(id)?.partitionCount ?? 0)).map {
                     TopicIDPartition(topic: id, partition: $0)
                 }
-                if keys.allSatisfy({ image.remote[$0]?.manifest == nil }) {
-                    unused.append(id)
-                } else {
-                    partitions.formUnion(keys.filter { previous == nil || previous?[$0] != image.remote[$0] })
-                }
+                let uploaded = keys.filter { image.remote[$0]?.manifest != nil }
+                partitions.formUnion(uploaded.filter { previous?[$0] != image.remote[$0] })
+                // A partition without a manifest may have objects of an upload that a deletion overtook.
+                if uploaded.isEmpty || uploaded.count < keys.count { topicsToList.append(id) }
             }
             inSequence(
-                unused[...],
+                topicsToList[...],
                 { [self] id, proceed in
                     steps.send(.listDirectories(prefix: "\(prefix)\(id)/"), at: source.url) { [self] listed in
                         partitions.formUnion(
                             listed.keys.compactMap { Int32($0) }.map {
                                 TopicIDPartition(topic: id, partition: $0)
-                            })
+                            }.filter { image.remote[$0]?.manifest == nil })
                         proceed()
                     }
                 }, then: next)
