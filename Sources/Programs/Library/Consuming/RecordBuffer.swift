@@ -62,7 +62,7 @@ final class RecordBuffer: Sendable {
         }
     }
 
-    /// Wakes whoever the change concerns.
+    /// Wakes the reading task or the fetcher if the change gives it work.
     @inline(__always)
     private func update<Value: Sendable>(_ body: (inout State) throws -> Value) rethrows -> Value {
         var (waiter, wakesFetcher): (Promise<Void>?, Bool) = (nil, false)
