@@ -97,6 +97,8 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Shares", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections", "HeapModule"]),
     Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
+    Module(layer: .machines, name: "SchemaModel"),
+
     Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
 
     Module(layer: .broker, name: "ZnodeArchive", optimization: .size, uses: ["Vocabulary", "Coordination", "CZlib", "CSnappy"]),

@@ -14,8 +14,8 @@ extension JSON {
     package static let depthMax: Int = 32
 
     /// Duplicate keys are refused, because parsers disagree on them.
-    package static func parse(_ text: [UInt8]) throws(SyntaxError) -> JSON {
-        try parse(text, flags: JSON_ALLOW_NUL | JSON_DECODE_ANY)
+    package static func parse(_ text: [UInt8], depthMax: Int = depthMax) throws(SyntaxError) -> JSON {
+        try parse(text, flags: JSON_ALLOW_NUL | JSON_DECODE_ANY, depthMax: depthMax)
     }
 
     /// For tokens and files. Nil unless the text is one object or array without NUL. Integers may have any size.
@@ -47,7 +47,9 @@ extension JSON {
         return Array(UnsafeRawBufferPointer(start: text, count: strlen(text)))
     }
 
-    private static func parse(_ text: [UInt8], flags: Int32) throws(SyntaxError) -> JSON {
+    private static func parse(_ text: [UInt8], flags: Int32, depthMax: Int = depthMax) throws(SyntaxError)
+        -> JSON
+    {
         var error = json_error_t()
         let root = text.withUnsafeBytes {
             json_loadb(
@@ -61,11 +63,11 @@ extension JSON {
             throw SyntaxError(reason: reason, line: Int(error.line), column: Int(error.column))
         }
         defer { json_decref(root) }
-        return try value(of: root, depth: 0)
+        return try value(of: root, levels: depthMax)
     }
 
-    private static func value(of node: Node, depth: Int) throws(SyntaxError) -> JSON {
-        guard depth <= depthMax else { throw SyntaxError(reason: "nested too deeply", line: 1, column: 1) }
+    private static func value(of node: Node, levels: Int) throws(SyntaxError) -> JSON {
+        guard levels >= 0 else { throw SyntaxError(reason: "nested too deeply", line: 1, column: 1) }
         switch node.pointee.type {
         case JSON_OBJECT:
             var (members, iterator) = ([(String, JSON)](), json_object_iter(node))
@@ -73,7 +75,7 @@ extension JSON {
                 members.append(
                     (
                         String(cString: json_object_iter_key(iterator)),
-                        try value(of: json_object_iter_value(iterator), depth: depth + 1)
+                        try value(of: json_object_iter_value(iterator), levels: levels - 1)
                     ))
                 iterator = json_object_iter_next(node, iterator)
             }
@@ -81,7 +83,7 @@ extension JSON {
         case JSON_ARRAY:
             return .array(
                 try (0..<json_array_size(node)).map { index throws(SyntaxError) in
-                    try value(of: json_array_get(node, index), depth: depth + 1)
+                    try value(of: json_array_get(node, index), levels: levels - 1)
                 })
         case JSON_STRING:
             return .string(
