@@ -98,6 +98,7 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
     Module(layer: .machines, name: "SchemaModel"),
+    Module(layer: .machines, name: "AvroSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel"]),
 
     Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
 
@@ -189,6 +190,7 @@ let tests: [(name: String, uses: [String])] = [
     ("CoordinationTests", ["Coordination", "Vocabulary"]),
     ("ZooKeeperTests", ["ZooKeeper", "Wire", "Vocabulary"]),
     ("AuthenticationTests", ["Authentication", "Cryptography", "Vocabulary", "JSONValues"]),
+    ("AvroSchemasTests", ["AvroSchemas", "SchemaModel", "Vocabulary"]),
     ("MetadataTests", ["Metadata", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),

@@ -1,0 +1,199 @@
+import JSONValues
+import SchemaModel
+import Vocabulary
+
+/// Converts Avro's JSON encoding to a binary payload. It also accepts a union's value without the object that
+/// names its branch, and records that omit fields with defaults.
+struct PayloadEncoder {
+    private let graph: TypeGraph
+    /// Trying the branches of nested unions, and expanding nested defaults, can take exponential time.
+    private var budget: WorkBudget
+    private var output: [UInt8] = []
+    private var depth: Int = 0
+    /// A default never names a branch, and may have unknown fields.
+    private var isInDefault: Bool = false
+
+    static func encode(_ text: [UInt8], graph: TypeGraph, isRawBytes: Bool) throws(Violation) -> [UInt8] {
+        let json: JSON
+        do {
+            // A union's object can enclose each level, and the innermost value.
+            json = try JSON.parse(text, depthMax: 2 * SchemaLimits.depth + 1)
+        } catch {
+            // The parser's reason quotes the input, which a violation must not do.
+            throw Violation("invalid or unsupported JSON at line \(error.line), column \(error.column)")
+        }
+        var encoder = PayloadEncoder(graph: graph, budget: WorkBudget(steps: 200_000 + 32 * text.count))
+        if isRawBytes, let string = json.string { return try encoder.latin1(string) }
+        try encoder.write(json, as: graph.root)
+        return encoder.output
+    }
+
+    private mutating func write(_ value: JSON, as type: Int) throws(Violation) {
+        let (kind, text) = (graph[type].kind, value.string ?? "")
+        try spend(1 + text.utf8.count / 16)
+        guard kind.hasShape(of: value) else { throw Violation("expected \(graph[type].summary)") }
+        switch kind {
+        case .null: break
+        case .boolean: output.append(value.isTrue ? 1 : 0)
+        case .int, .long:
+            guard let number = value.integer, kind == .long || Int32(exactly: number) != nil else {
+                throw .integerRange
+            }
+            write(long: Int(number))
+        case .float, .double:
+            guard let number = value.floatingPoint,
+                kind == .double || Float(number).isFinite == number.isFinite
+            else {
+                throw Violation("number out of range")
+            }
+            let bits = kind == .double ? number.bitPattern : UInt64(Float(number).bitPattern)
+            for byte in 0..<(kind == .double ? 8 : 4) {
+                output.append(UInt8(truncatingIfNeeded: bits >> (8 * byte)))
+            }
+        case .string: write(bytes: Array(text.utf8))
+        case .bytes: write(bytes: try latin1(text))
+        case .fixed:
+            let bytes = try latin1(text)
+            guard bytes.count == graph[type].fixedSize else {
+                throw Violation("expected a length of \(graph[type].fixedSize)")
+            }
+            output += bytes
+        case .enum:
+            guard let position = graph[type].positions[text] else {
+                throw Violation("not a symbol of \(graph[type].summary)")
+            }
+            write(long: position)
+        case .union: try write(value, branches: graph[type].children)
+        case .record, .array, .map:
+            guard depth < SchemaLimits.depth else { throw .tooDeep }
+            depth += 1
+            defer { depth -= 1 }
+            if kind == .record {
+                try write(value.members, record: graph[type])
+            } else {
+                try write(collection: value, of: graph[type].children[0])
+            }
+        }
+        guard output.count <= SchemaLimits.decodedBytes else { throw .tooLarge }
+    }
+
+    private mutating func write(collection: JSON, of element: Int) throws(Violation) {
+        let count = collection.array?.count ?? collection.members.count
+        if count > 0 { write(long: count) }
+        for (index, item) in collection.items.enumerated() {
+            do { try write(item, as: element) } catch { throw error.inside(index: index) }
+        }
+        for (key, item) in collection.members {
+            try spend(key.utf8.count / 16)
+            write(bytes: Array(key.utf8))
+            do { try write(item, as: element) } catch { throw error.inside(field: key) }
+        }
+        write(long: 0)
+    }
+
+    private mutating func write(_ members: [(String, JSON)], record: AvroType) throws(Violation) {
+        try spend(record.fields.count / 16)
+        var values = [JSON?](repeating: nil, count: record.fields.count)
+        for (name, value) in members {
+            try spend(1 + name.utf8.count / 16)
+            if let position = record.positions[name] {
+                values[position] = value
+            } else if !isInDefault {
+                throw Violation("not a field of \(record.summary)").inside(field: name)
+            }
+        }
+        let wasInDefault = isInDefault
+        defer { isInDefault = wasInDefault }
+        for (field, given) in zip(record.fields, values) {
+            guard let value = given ?? field.defaultValue else {
+                throw Violation("missing, and has no default").inside(field: field.name)
+            }
+            isInDefault = wasInDefault || given == nil
+            do { try write(value, as: field.type) } catch { throw error.inside(field: field.name) }
+        }
+    }
+
+    private mutating func write(_ value: JSON, branches: [Int]) throws(Violation) {
+        let start = output.count
+        var firstFailure: Violation?
+        for (position, content) in try candidates(for: value, among: branches) {
+            do {
+                write(long: position)
+                return try write(content, as: branches[position])
+            } catch {
+                try spend(16)
+                output.removeLast(output.count - start)
+                firstFailure = firstFailure ?? error
+            }
+        }
+        throw firstFailure ?? Violation("matches no branch of the union")
+    }
+
+    /// The branches to try, best first.
+    private mutating func candidates(for value: JSON, among branches: [Int]) throws(Violation) -> [(
+        position: Int, content: JSON
+    )] {
+        try spend(branches.count)
+        let kinds = branches.map { graph[$0].kind }
+        var candidates = kinds.indices.filter { kinds[$0].hasShape(of: value) }.map {
+            (position: $0, content: value)
+        }
+        if isInDefault { return candidates }
+        candidates.sort { kinds[$0.position].rank < kinds[$1.position].rank }
+        if value.members.count == 1, let (name, content) = value.members.first,
+            let position = branches.firstIndex(where: { graph[$0].name.full.exact == name.exact })
+        {
+            candidates.insert((position, content), at: 0)
+        }
+        return candidates
+    }
+
+    private mutating func write(long: Int) {
+        var rest = UInt(bitPattern: (long << 1) ^ (long >> 63))
+        while rest >= 0x80 {
+            output.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        output.append(UInt8(rest))
+    }
+
+    private mutating func write(bytes: [UInt8]) {
+        write(long: bytes.count)
+        output += bytes
+    }
+
+    private func latin1(_ text: String) throws(Violation) -> [UInt8] {
+        guard text.unicodeScalars.allSatisfy({ $0.value <= 0xFF }) else {
+            throw Violation("each byte must be a character from U+0000 to U+00FF")
+        }
+        return text.unicodeScalars.map { UInt8($0.value) }
+    }
+
+    private mutating func spend(_ steps: Int) throws(Violation) {
+        guard budget.spend(steps) else { throw .tooComplex }
+    }
+}
+
+extension TypeKind {
+    fileprivate func hasShape(of value: JSON) -> Bool {
+        switch (self, value) {
+        case (.union, _), (.null, .null), (.boolean, .bool), (.array, .array), (.map, .object),
+            (.record, .object):
+            true
+        case (.string, .string), (.bytes, .string), (.fixed, .string), (.enum, .string): true
+        case (.int, _), (.long, _): value.integer != nil
+        case (.float, _), (.double, _): value.floatingPoint != nil
+        default: false
+        }
+    }
+
+    /// Branches that reinterpret or round a value are tried last.
+    fileprivate var rank: Int {
+        switch self {
+        case .bytes, .fixed: 1
+        case .double: 2
+        case .float: 3
+        default: 0
+        }
+    }
+}
