@@ -99,6 +99,7 @@ let modules: [Module] = [
 
     Module(layer: .machines, name: "SchemaModel"),
     Module(layer: .machines, name: "AvroSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel"]),
+    Module(layer: .machines, name: "JSONSchemas", optimization: .size, uses: ["Vocabulary", "SchemaModel", "CJansson", "CRegex"]),
 
     Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
 

@@ -1,0 +1,155 @@
+import Vocabulary
+
+/// Reads the assertions and applicators of one schema object.
+struct RuleReader {
+    let compiler: Compiler
+    let keywords: Keywords
+    let node: NodeID
+    let scope: Scope
+
+    func read() -> Node {
+        // A wrong type is the cheapest and clearest violation, so it comes first.
+        var rules = [typeRule(), propertiesRule(), itemsRule()].compactMap { $0 }
+        for (keyword, value) in keywords.entries {
+            if let rule = rule(keyword, value) { rules.append(rule) }
+        }
+        return Node(
+            resource: scope.resource, rules: rules, unevaluatedItems: schema(.unevaluatedItems),
+            unevaluatedProperties: schema(.unevaluatedProperties))
+    }
+
+    private func rule(_ keyword: Keyword, _ value: Value) -> Rule? {
+        switch keyword {
+        case .enum: .values(ValueSet(items(keyword)), keyword)
+        case .const: .values(ValueSet([value]), keyword)
+        case .minimum, .maximum, .exclusiveMinimum, .exclusiveMaximum: limitRule(keyword, value)
+        case .multipleOf:
+            expect(
+                value.number?.isUsableDivisor == true ? value.number : nil, keyword,
+                "a number other than 0, with at most \(Decimal.divisorDigitsMax) significant digits"
+            ).map(Rule.multipleOf)
+        case .minLength, .maxLength, .minItems, .maxItems, .minProperties, .maxProperties:
+            integer(keyword).map { .size($0, keyword) }
+        case .pattern: expect(value.string, keyword, "a string").map { .pattern(pattern($0)) }
+        case .uniqueItems: expect(value.bool, keyword, "a boolean") == true ? .uniqueItems : nil
+        case .contains:
+            .contains(
+                schema(value, keyword), minimum: integer(.minContains) ?? 1,
+                maximum: integer(.maxContains) ?? .max,
+                marksItems: scope.draft == .v2020)
+        case .propertyNames: .propertyNames(schema(value, keyword))
+        case .dependencies, .dependentRequired, .dependentSchemas: dependenciesRule(keyword)
+        case .allOf: .allOf(schemas(keyword))
+        case .anyOf: .anyOf(schemas(keyword))
+        case .oneOf: .oneOf(schemas(keyword))
+        case .not: .not(schema(value, keyword))
+        case .if:
+            .conditional(
+                schema(value, keyword), then: schema(.then) ?? Node.anything,
+                else: schema(.else) ?? Node.anything)
+        default: nil
+        }
+    }
+
+    private func typeRule() -> Rule? {
+        guard let value = keywords[.type] else { return nil }
+        var types: [ValueType] = []
+        for name in value.array ?? [value] {
+            let type = expect(
+                name.string.flatMap(ValueType.init), .type,
+                "null, boolean, integer, number, string, array or object")
+            if let type, !types.contains(type) { types.append(type) }
+        }
+        return .types(types, scope.draft)
+    }
+
+    private func limitRule(_ keyword: Keyword, _ value: Value) -> Rule? {
+        guard scope.draft == .v4 else {
+            return expect(value.number, keyword, "a number").map { .limit($0, keyword) }
+        }
+        guard keyword == .minimum || keyword == .maximum else {
+            _ = expect(value.bool, keyword, "a boolean in draft 4")
+            return nil
+        }
+        let exclusive: Keyword = keyword == .minimum ? .exclusiveMinimum : .exclusiveMaximum
+        return expect(value.number, keyword, "a number").map {
+            .limit($0, keywords[exclusive]?.bool == true ? exclusive : keyword)
+        }
+    }
+
+    private func itemsRule() -> Rule? {
+        guard keywords.constrains(.array) else { return nil }
+        let isTuple = scope.draft < .v2020 && keywords[.items]?.array != nil
+        return .items(
+            prefix: schemas(isTuple ? .items : .prefixItems),
+            rest: schema(isTuple ? .additionalItems : .items))
+    }
+
+    private func propertiesRule() -> Rule? {
+        guard keywords.constrains(.object) else { return nil }
+        var rules = PropertyRules(
+            schemas: members(.properties).map { ($0, schema($1, .properties)) },
+            required: names(items(.required), .required))
+        rules.patterns = members(.patternProperties).map { (pattern($0), schema($1, .patternProperties)) }
+        rules.additional = schema(.additionalProperties)
+        return .properties(rules)
+    }
+
+    private func dependenciesRule(_ keyword: Keyword) -> Rule {
+        var dependents: [ExactText: NodeID] = [:]
+        for (name, value) in members(keyword) {
+            if keyword == .dependentSchemas || (keyword == .dependencies && value.array == nil) {
+                dependents[name] = schema(value, keyword)
+            } else if let list = expect(value.array, keyword, "an object of arrays") {
+                let rules = PropertyRules(schemas: [], required: names(list, keyword))
+                dependents[name] = compiler.add(Node(resource: scope.resource, rules: [.properties(rules)]))
+            }
+        }
+        return .dependencies(dependents)
+    }
+
+    private func pattern(_ source: String) -> Pattern {
+        let pattern = compiler.pattern(source)
+        switch pattern {
+        case .runnable, .unsupported: break
+        case .malformed:
+            compiler.report("the pattern \"\(source.excerpt)\" is not a regular expression", in: node)
+        case .overLimit:
+            compiler.report(
+                "there are more than \(PatternTable.countMax) patterns, or they are too large in total",
+                in: node)
+        }
+        return pattern
+    }
+
+    private func schema(_ value: Value, _ keyword: Keyword) -> NodeID {
+        if let child = compiler.subschema(value, of: node, in: scope) { return child }
+        compiler.report("a schema in \(keyword.name) must be an object or a boolean", in: node)
+        return Node.nothing
+    }
+
+    private func schema(_ keyword: Keyword) -> NodeID? { keywords[keyword].map { schema($0, keyword) } }
+
+    private func schemas(_ keyword: Keyword) -> [NodeID] { items(keyword).map { schema($0, keyword) } }
+
+    private func names(_ values: [Value], _ keyword: Keyword) -> [String] {
+        values.compactMap { expect($0.string, keyword, "a list of strings") }
+    }
+
+    private func integer(_ keyword: Keyword) -> Int? {
+        keywords[keyword].flatMap { expect($0.number?.clampedInteger, keyword, "an integer") }
+    }
+
+    private func items(_ keyword: Keyword) -> [Value] {
+        keywords[keyword].flatMap { expect($0.array, keyword, "an array") } ?? []
+    }
+
+    private func members(_ keyword: Keyword) -> [Value.Member] {
+        keywords[keyword].flatMap { expect($0.object, keyword, "an object") }?.members ?? []
+    }
+
+    private func expect<T>(_ value: T?, _ keyword: Keyword, _ kind: @autoclosure () -> String) -> T? {
+        if value == nil { compiler.report("\(keyword.name) must be \(kind())", in: node) }
+        return value
+    }
+}
