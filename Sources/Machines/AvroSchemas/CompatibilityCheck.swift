@@ -56,7 +56,7 @@ struct CompatibilityCheck {
         if writerKind == .union {
             var reasons: Reasons = []
             for branch in writerTypes[writer].children where reasons.count < SchemaLimits.reasons {
-                merge(try compare(reader, branch), into: &reasons)
+                Self.merge(try compare(reader, branch), into: &reasons)
             }
             return reasons
         }
@@ -82,7 +82,7 @@ struct CompatibilityCheck {
         results[pair] = []
         var reasons = try compareNames(reader, writer)
         switch kind {
-        case .record: merge(try compareFields(readerTypes[reader], writerTypes[writer]), into: &reasons)
+        case .record: Self.merge(try compareFields(readerTypes[reader], writerTypes[writer]), into: &reasons)
         case .enum: reasons += try compareSymbols(readerTypes[reader], writerTypes[writer])
         default: reasons += try compareSizes(readerTypes[reader], writerTypes[writer])
         }
@@ -146,7 +146,7 @@ struct CompatibilityCheck {
                     "READER_FIELD_MISSING_DEFAULT_VALUE", at: "/fields/\(position)",
                     "The reader's field \(quoted(field.name)) has no default and is missing from the writer.")
             }
-            merge(found, into: &reasons)
+            Self.merge(found, into: &reasons)
         }
         return reasons
     }
@@ -199,7 +199,7 @@ struct CompatibilityCheck {
     }
 
     /// A named type can be used many times, but its reasons are listed once.
-    private func merge(_ found: Reasons, into reasons: inout Reasons) {
+    private static func merge(_ found: Reasons, into reasons: inout Reasons) {
         for reason in found where reasons.count < SchemaLimits.reasons && !reasons.contains(reason) {
             reasons.append(reason)
         }

@@ -181,7 +181,10 @@ extension TypeKind {
             (.record, .object):
             true
         case (.string, .string), (.bytes, .string), (.fixed, .string), (.enum, .string): true
-        case (.int, _), (.long, _): value.integer != nil
+        case (.int, .int), (.long, .int): true
+        // The JSON parser may have rounded a larger number.
+        case (.int, .number(let number)), (.long, .number(let number)):
+            value.integer != nil && number.magnitude < 0x1p53
         case (.float, _), (.double, _): value.floatingPoint != nil
         default: false
         }

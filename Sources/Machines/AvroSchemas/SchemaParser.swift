@@ -148,7 +148,8 @@ struct SchemaParser {
                 throw InvalidSchema("Every field of \(record.summary) needs a 'name' and a 'type'.")
             }
             try addPosition(of: name, to: &record)
-            record.fields.append(try field(name, item, type: type(declared, in: record.name.namespace)))
+            let index = try type(declared, in: record.name.namespace)
+            record.fields.append(try field(name, item, type: index))
         }
     }
 
