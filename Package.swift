@@ -97,6 +97,8 @@ let modules: [Module] = [
     Module(layer: .machines, name: "Shares", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections", "HeapModule"]),
     Module(layer: .machines, name: "Transactions", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
 
+    Module(layer: .machines, name: "CProtobuf", kind: .cxx(links: "protobuf")),
+    Module(layer: .machines, name: "ProtobufSchemas", optimization: .size, uses: ["Vocabulary", "SchemaModel", "CProtobuf"]),
     Module(layer: .machines, name: "SchemaModel"),
     Module(layer: .machines, name: "AvroSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel"]),
     Module(layer: .machines, name: "JSONSchemas", optimization: .size, uses: ["Vocabulary", "SchemaModel", "CJansson", "CRegex"]),
