@@ -36,7 +36,7 @@ struct BinaryReader {
     @inline(__always)
     mutating func string() throws(Violation) -> UnsafeRawBufferPointer {
         let text = try bytes()
-        guard Self.isASCII(text) || Self.isUTF8(text) else { throw Violation("invalid UTF-8") }
+        guard UTF8Check.isValid(text) else { throw Violation("invalid UTF-8") }
         return text
     }
 
@@ -81,26 +81,6 @@ struct BinaryReader {
             shift &+= 7
         }
         return Int(truncatingIfNeeded: (value >> 1) ^ (0 &- (value & 1)))
-    }
-
-    @inline(__always)
-    private static func isASCII(_ text: UnsafeRawBufferPointer) -> Bool {
-        guard text.count >= 8 else { return text.allSatisfy { $0 < 0x80 } }
-        // The last word may overlap the one before it.
-        var (offset, last) = (0, text.count &- 8)
-        var bits = text.loadUnaligned(fromByteOffset: last, as: UInt64.self)
-        while offset < last {
-            bits |= text.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-            offset &+= 8
-        }
-        return bits & 0x8080_8080_8080_8080 == 0
-    }
-
-    @inline(never)
-    private static func isUTF8(_ text: UnsafeRawBufferPointer) -> Bool {
-        let bytes = text.assumingMemoryBound(to: UInt8.self)
-        do { _ = try UTF8Span(validating: bytes.span) } catch { return false }
-        return true
     }
 }
 
