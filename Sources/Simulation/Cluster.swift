@@ -28,6 +28,7 @@ package final class Cluster {
     var store: SimulatedStore?
     /// Nil in runs without ACL changes.
     var access: AccessWorkload?
+    var schemas: SchemaWorkload?
     /// Empty outside the liveness mode.
     var stickySessions: [StickySession] = []
     /// Who changes the voters, if anybody does.

@@ -50,6 +50,7 @@ package struct OptionSetting {
         all["syncUs"] = range(\.syncMicroseconds)
         all["latencyUs"] = range(\.network.latencyMicroseconds)
         all["spikeOnceIn"] = number(\.network.spikeOnceIn)
+        all["schemas"] = plain(\.usesSchemas)
         all["faultyMs"] = number(\.faultyMs)
         all["gapMs"] = number(\.faults.gapMs, min: 1)
         all["durationMaxMs"] = number(\.faults.durationMaxMs, min: 1)

@@ -127,6 +127,7 @@ package final class Simulation {
         settleGroup()
         settleTransactions()
         cluster.shares?.drainAndCheck()
+        cluster.schemas?.finish()
         if cluster.store != nil { cluster.awaitRestorePoint() }
         if cluster.workload.counters.expired > expired {
             world.fail("healthy sessions do not expire", "\(cluster.workload.counters.expired - expired) expired")

@@ -37,6 +37,7 @@ package struct SimulationOptions: Sendable {
     /// Brokers and Kafka clients authenticate by SASL, there is an authorizer, and ACLs change during the run.
     package var isSecured: Bool = false
     package var liveness = LivenessOptions()
+    package var usesSchemas = false
     var store: StoreOptions = StoreOptions()
     var tiering: TieringOptions = TieringOptions()
     /// Further broker properties.

@@ -3,7 +3,7 @@ import Vocabulary
 
 /// A hash function of OpenSSL, and the constructions that are built on it.
 package enum HashFunction: Sendable {
-    /// Only for DIGEST-MD5, which ZooKeeper clients require.
+    /// Only where a protocol requires it: DIGEST-MD5 and schema GUIDs.
     case md5
     case sha256, sha384, sha512
 

@@ -131,9 +131,14 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case ignoresLeases = 62
     /// Remote reads do not name aborted transactions.
     case forgetsRemoteAborts = 63
+        /// The schema registry responds from its copy of the state without catching up.
+        case readsStaleSchemas = 64
+        /// The registry's leader appends although the log has records that its decision did not see.
+        case ignoresUnseenSchemas = 65
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)
+        private static let chosenFrom64 = Atomic<UInt64>(0)
 
     /// Enables exactly this bug in the whole process, or none.
     package static func choose(_ canary: Canary?) { choose(all: canary.map { [$0] } ?? []) }
@@ -141,11 +146,15 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     /// Enables exactly these bugs in the whole process. Defences overlap, so some faults only show with several turned off.
     package static func choose(all canaries: [Canary]) {
         chosen.store(canaries.reduce(0) { $0 | 1 << UInt64($1.rawValue) }, ordering: .relaxed)
+            chosenFrom64.store(canaries.reduce(0) { $0 | 1 << (Int($1.rawValue) - 64) }, ordering: .relaxed)
     }
 
     /// Whether this bug is enabled.
     @inline(__always)
-    package var isChosen: Bool { Self.chosen.load(ordering: .relaxed) & (1 &<< UInt64(rawValue)) != 0 }
+    package var isChosen: Bool {
+            let bits = rawValue < 64 ? Self.chosen.load(ordering: .relaxed) : Self.chosenFrom64.load(ordering: .relaxed)
+            return bits & (1 &<< UInt64(rawValue)) != 0
+        }
 }
 #else
 /// The program that people run has no planted bugs: where one is asked for, the answer is compiled in.

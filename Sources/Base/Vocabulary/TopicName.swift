@@ -7,6 +7,8 @@ package enum TopicName {
     package static let transactionState = "__transaction_state"
     package static let shareGroupState = "__share_group_state"
     package static let clusterMetadata = "__cluster_metadata"
+    /// Not internal, because another schema registry may write to it.
+    package static let schemas = "_schemas"
 
     package static func isInternal(_ name: String) -> Bool {
         name == consumerOffsets || name == transactionState || name == shareGroupState

@@ -28,6 +28,11 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
         return response
     }
 
+    private func protection(of name: String) -> InternalTopic? {
+        guard name == TopicName.schemas else { return InternalTopic(named: name) }
+        return loop.image.managesSchemas || loop.broker.config.servesSchemas ? .schemas : nil
+    }
+
     package func handle(_ request: DeleteTopicsRequest, _ reply: Reply<DeleteTopicsResponse>) {
         var response = DeleteTopicsResponse()
         var references: [TopicReference] = []
@@ -39,7 +44,7 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
             if !mayDeleteAll, (name == nil) != (id == .zero), let denied = denial(name, id, permissions) {
                 response.responses.append(denied)
             } else if !isForced, let name = name ?? loop.image.topic(id)?.name,
-                let rules = InternalTopic(named: name)
+                let rules = protection(of: name)
             {
                 response.responses.append(Self.result(name, id, rules.deletionError))
             } else if (name == nil) != (id == .zero) {

@@ -6,6 +6,7 @@ import Loops
 import Partitions
 import Quorum
 package import Requests
+import SchemaAPIs
 import SecurityAPIs
 import ShareAPIs
 import TransactionAPIs
@@ -75,6 +76,9 @@ package enum APITable {
             .data { WriteTxnMarkersHandler(loop: $0.loop, writer: $0.writer, offsets: $0.groups) },
             .data { DescribeTransactionsHandler(transactions: $0.transactions) },
             .data { ListTransactionsHandler(loop: $0.loop, transactions: $0.transactions) },
+
+            .data { SchemaRegistryHandler(loop: $0.loop, connections: $0.connections, peers: $0.peers) },
+            .data { ReadSchemaLogHandler(loop: $0.loop) },
 
             .control { CreateTopicsHandler(loop: $0.loop, controller: $0.controller) },
             .control { DeleteTopicsHandler(loop: $0.loop, controller: $0.controller) },

@@ -4,6 +4,7 @@ package import Loops
 package import Partitions
 import Replication
 import Requests
+import SchemaAPIs
 import ShareAPIs
 import TransactionAPIs
 package import Vocabulary
@@ -104,6 +105,7 @@ package final class DataLoop {
         case .worked(let work): loop.work.finished(work)
         case .callback(let run): run()
         case .share(let message): services.sharePartitions.receive(message)
+        case .schemas(let message): services.schemas?.receive(message)
         case .shareOut: services.reader.resumeDeferred()
         case .synced(let outcomes): for outcome in outcomes { writer.synced(outcome) }
         case .journalWritten(let disk, let write): writer.journalWritten(disk, upTo: write)

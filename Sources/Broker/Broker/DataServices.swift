@@ -3,6 +3,7 @@ import GroupAPIs
 import Loops
 import Replication
 import Requests
+import SchemaAPIs
 import ShareAPIs
 import TransactionAPIs
 
@@ -24,6 +25,7 @@ final class DataServices {
     let shareGroups: ShareGroupAdmin
     let sharePartitions: SharePartitions
     let shareRequests: ShareRequests
+    let schemas: SchemaService?
 
     @_optimize(none)
     init(loop: LoopEnvironment, seed: UInt64) {
@@ -45,6 +47,7 @@ final class DataServices {
         sharePartitions = SharePartitions(loop: loop, writer: writer, peers: peers, client: stateClient)
         shareRequests = ShareRequests(
             loop: loop, connections: connections, peers: peers, partitions: sharePartitions)
+        schemas = SchemaService(loop: loop, writer: writer, peers: peers, dispatcher: dispatcher)
         APITable.register(in: self)
     }
 }

@@ -112,6 +112,7 @@ package final class QuorumLoop {
         case .kafka(let request): handlers.execute(request)
         case .znodes(let receive): receive(member.state.coordination)
         case .copyZnodes(let callback): turn.emit(.post(callback.mail((member.state.coordination, member.state.zxid))))
+        case .readImage(let callback): member.readImage { [turn] in turn.emit(.post(callback.mail($0))) }
         case .importZnodes(let step, let callback): member.importZnodes(step) { [turn] in turn.emit(.post(callback.mail($0))) }
         }
         settle()

@@ -23,6 +23,7 @@ package final class Broker: Sendable {
     package let health: NodeHealth
     package let clock: ClusterClock
     package let admin = AdminDesk()
+    package let schemaSlot = SharedSlot()
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
     package var remote: RemoteStorage { metrics.remote }

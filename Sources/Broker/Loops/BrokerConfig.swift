@@ -39,6 +39,8 @@ package struct BrokerConfig: Sendable {
     /// `max.incremental.fetch.session.cache.slots`.
     package var fetchSessionSlots = 1000
     package var autoCreateTopics = true
+    /// `schema.registry.listener` is set.
+    package var servesSchemas = false
     /// `KAFKA_CREATE_TOPICS`.
     package var initialTopics: [NewTopic] = []
     /// `max.request.partition.size.limit`.

@@ -41,6 +41,8 @@ package enum DataMessage: LoopMessage {
     case shareOut
     /// For the loop that has a share group's partitions.
     case share(any ShareMessage)
+    /// For the first loop, which keeps the broker's copy of the schema registry current.
+    case schemas(any SchemaMessage)
     /// For a restore point. The callback receives the number of transaction shards that have no commit in progress.
     case holdCommits(LoopCallback<Int>)
     /// The callback receives whether every commit since `holdCommits` was held back.
@@ -49,6 +51,9 @@ package enum DataMessage: LoopMessage {
 
 /// The messages are defined in `ShareAPIs`, which is above this module.
 package protocol ShareMessage: Sendable {}
+
+/// Defined in `SchemaAPIs`.
+package protocol SchemaMessage: Sendable {}
 
 /// What the control loop is told.
 package enum ControlMessage: Sendable {
@@ -66,6 +71,8 @@ package enum ControlMessage: Sendable {
     case nextProducerID(LoopCallback<Int64?>)
     /// Creates topics with the default settings. The callback receives the errors by topic name.
     case createTopics([String], LoopCallback<[ExactText: ErrorCode]>)
+    /// A command of the broker's own, for the controller.
+    case command(MetadataCommand, LoopCallback<MetadataOutcome>)
     /// A coordinator found a corrupt batch while it loaded this partition.
     case replicaCorrupt(Partition)
     /// A disk's journal needs room soon.
@@ -98,6 +105,8 @@ package enum QuorumMessage: LoopMessage {
     case znodes(@Sendable (Coordination) -> Void)
     /// The same for another loop, with the zxid.
     case copyZnodes(LoopCallback<(Coordination, Int64)>)
+    /// The callback receives an image with everything that was committed before, or nil without a quorum.
+    case readImage(LoopCallback<ClusterImage?>)
     /// For a restore. The callback receives why the step failed, or nil.
     case importZnodes(ImportStep, LoopCallback<String?>)
 }

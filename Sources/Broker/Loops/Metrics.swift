@@ -41,7 +41,7 @@ package struct LoopCounters: Sendable {
     package var forwardingErrors: UInt64 = 0
     package var shares = ShareCounters()
     /// By `index(ofAPI:)`.
-    package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 100)
+    package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 104)
 
     package struct RequestCounter: Sendable {
         package var count: UInt64 = 0
@@ -183,6 +183,7 @@ package final class Metrics: Sendable {
     package let topicClients = TopicClients()
     package let history = TrafficHistory()
     package let shares = ShareMetrics()
+    package let schemas = SchemaMetrics()
 
     /// More series would overwhelm a scraper.
     package static let groupLagsMax = 10_000

@@ -1,7 +1,7 @@
 package import Vocabulary
 
 /// A line of the log that strangers can cause as often as they like: said once a minute, with how often there was reason to.
-package struct RepeatedLine {
+package struct RepeatedLine: Sendable {
     private var count = 0
     private var quietUntil: Instant?
 

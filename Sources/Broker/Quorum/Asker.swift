@@ -10,8 +10,8 @@ enum Asker {
     case kafka((QuorumReply) -> Void)
     /// An operator's wish, by this broker's HTTP.
     case admin(id: UInt64)
-    /// A restore of the cluster.
-    case restore((PeerAnswer.Outcome) -> Void)
+    /// Another loop of this broker.
+    case callback((PeerAnswer.Outcome) -> Void)
     /// This broker itself, about its own place in the cluster.
     case membership(Membership.Step)
     /// Another broker, which asked us since we lead: on which connection, and what it calls the question.

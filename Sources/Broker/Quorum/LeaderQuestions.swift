@@ -129,7 +129,7 @@ final class LeaderQuestions {
         case .peer(let connection, let id): if let link = links[connection] { links.send(.answer(id: id, answer), on: link) }
         case .nobody: break
         case .membership(.heard): ready.append((asker, answer))  // It rests on no entry.
-        case .client, .control, .kafka, .admin, .restore, .membership:
+        case .client, .control, .kafka, .admin, .callback, .membership:
             if answer.index > state.applied { early.append((asker, answer)) } else { ready.append((asker, answer)) }
         }
     }

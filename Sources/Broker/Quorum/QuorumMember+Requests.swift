@@ -1,7 +1,7 @@
 import Consensus
 package import Coordination
 package import Loops
-import Metadata
+package import Metadata
 import Vocabulary
 
 /// Requests of this broker's other loops that are not answered yet.
@@ -64,7 +64,7 @@ extension QuorumMember {
 
     /// - Parameter completion: receives why the step failed, or nil.
     package func importZnodes(_ step: ImportStep, completion: @escaping (String?) -> Void) {
-        let asker = Asker.restore { outcome in
+        let asker = Asker.callback { outcome in
             switch outcome {
             case .coordination(.success): completion(nil)
             case .coordination(.failure(let error)): completion("\(error)")
@@ -72,6 +72,15 @@ extension QuorumMember {
             }
         }
         questions.ask(.coordination(.importStep(step, by: .cluster(through: config.nodeID))), for: asker)
+        settle()
+    }
+
+    /// A linearizable read of the metadata.
+    package func readImage(completion: @escaping (ClusterImage?) -> Void) {
+        let asker = Asker.callback { [state] outcome in
+            if case .fresh = outcome { completion(state.metadata.committed) } else { completion(nil) }
+        }
+        questions.ask(.readIndex, for: asker)
         settle()
     }
 

@@ -393,7 +393,7 @@ package final class QuorumMember {
         case .kafka(let completion):
             if case .quorum(let reply) = answer.outcome { completion(reply) } else { completion(.refused(.notController, QuorumNews.noLeader.message)) }
         case .admin(let id): wishEnded(id, answer.outcome)
-        case .restore(let completion): completion(answer.outcome)
+        case .callback(let completion): completion(answer.outcome)
         case .membership(let step):
             if step == .heard, isUnheard { resumedAt = answer.index }
             if let news = membership.answered(step, answer) { tell(news) }

@@ -147,6 +147,8 @@ package final class PartitionWriter {
     /// - Parameter loops: the mask that a method of `Partition` returned.
     package func wake(_ loops: UInt64, for partition: Partition) { advanced.add(partition, for: loops) }
 
+    func wakeThisLoop(for partition: Partition) { wake(loop.id.bit, for: partition) }
+
     /// Has `logsGrew` called on these loops.
     package func wakeFollowers(_ loops: UInt64, of partition: Partition) { grown.add(partition, for: loops) }
 

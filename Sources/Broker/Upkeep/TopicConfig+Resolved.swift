@@ -42,6 +42,7 @@ final class TopicConfigs: Sendable {
         guard let own = image.configs[.topic(topic)] else { return plain }
         let settings = defaults.overridden(by: own)
         var config = TopicConfig(settings, producerIDExpirationMs: producerIDExpirationMs)
+        config.produce.schemas = SchemaConfig.validation(of: topic, in: image)
         if remote.isEnabled, TieringConfig.isEnabled(for: topic, in: image) {
             config.log.tiering = LogConfig.Tiering(
                 localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 

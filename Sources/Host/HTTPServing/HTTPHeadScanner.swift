@@ -22,7 +22,7 @@ package struct HTTPHeadScanner {
     /// `Int.max` if it overflows.
     package private(set) var contentLength: Int?
 
-    package init() {}
+    package init(isForAPI: Bool = false) { self.isForAPI = isForAPI }
 
     package var isValid: Bool { isComplete && !isMalformed }
     package var fieldCount: Int { max(0, lineCount - 1) }
@@ -77,7 +77,7 @@ package struct HTTPHeadScanner {
     private mutating func readStartOfRequestLine() {
         guard let space = line.firstIndex(of: UInt8(ascii: " ")) else { return }
         method = String(decoding: line[..<space], as: UTF8.self)
-        isForAPI = line[(space + 1)...].starts(with: Self.apiPrefix.utf8)
+        isForAPI = isForAPI || line[(space + 1)...].starts(with: Self.apiPrefix.utf8)
     }
 
     private mutating func readContentLength() {

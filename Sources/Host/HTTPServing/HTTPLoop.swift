@@ -20,6 +20,7 @@ final class HTTPLoop {
     private let listener: OpaquePointer
     private let mailbox: Mailbox<Message>
     private let timeouts: HTTPServer.Timeouts
+    private let isAllAPI: Bool
     private let admitBody: HTTPServer.AdmitBody?
     private let respond: HTTPServer.Respond
     private let tls: (listener: ListenerTLS, refusals: RefusalLog)?
@@ -30,7 +31,8 @@ final class HTTPLoop {
     init(
         _ descriptor: Int32, _ mailbox: Mailbox<Message>,
         _ tls: (listener: ListenerTLS, refusals: RefusalLog)?,
-        _ timeouts: HTTPServer.Timeouts, _ connectionsMax: Int, _ admitBody: HTTPServer.AdmitBody?,
+        _ timeouts: HTTPServer.Timeouts, _ connectionsMax: Int, _ isAllAPI: Bool,
+        _ admitBody: HTTPServer.AdmitBody?,
         _ respond: @escaping HTTPServer.Respond
     ) {
         var on: Int32 = 1  // Accepted sockets inherit the option.
@@ -43,6 +45,7 @@ final class HTTPLoop {
         self.listener = evhttp_bound_socket_get_listener(socket)
         self.mailbox = mailbox
         self.timeouts = timeouts
+        self.isAllAPI = isAllAPI
         self.admitBody = admitBody
         self.respond = respond
         self.tls = tls
@@ -110,7 +113,8 @@ final class HTTPLoop {
         guard let connection = OpaquePointer(argument) else { return }
         precondition(evhttp_connection_get_bufferevent(connection) == stream, "Unsupported libevent version.")
         let key = Int(bitPattern: connection)
-        let responder = HTTPResponder(connection, timeouts) { [admitBody, unowned accepted] head in
+        let responder = HTTPResponder(connection, timeouts, isAllAPI: isAllAPI) {
+            [admitBody, unowned accepted] head in
             var head = head
             accepted.identify(&head)
             return admitBody?(head)

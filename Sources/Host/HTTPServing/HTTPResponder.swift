@@ -20,11 +20,12 @@ final class HTTPResponder {
     private let admitBody: (HTTPServer.Request) -> HTTPServer.Answer?
     /// Gets the bytes that the connection holds.
     private let onBuffer: (Int) -> Void
+    private let isAllAPI: Bool
     private let onClose: (HTTPResponder) -> Void
     private var deadline: OpaquePointer?
     private var watchers: (input: OpaquePointer?, output: OpaquePointer?)
     private var phase = Phase.reading
-    private var scanner = HTTPHeadScanner()
+    private var scanner: HTTPHeadScanner
     private var pending: (id: Int, request: UnsafeMutablePointer<evhttp_request>)?
     private var keepsAlive = false
     private var isDiscarding = false
@@ -35,12 +36,13 @@ final class HTTPResponder {
 
     /// The caller must retain the responder until `onClose` is called.
     init(
-        _ connection: OpaquePointer, _ timeouts: HTTPServer.Timeouts,
+        _ connection: OpaquePointer, _ timeouts: HTTPServer.Timeouts, isAllAPI: Bool,
         admitBody: @escaping (HTTPServer.Request) -> HTTPServer.Answer?,
         onBuffer: @escaping (Int) -> Void, onClose: @escaping (HTTPResponder) -> Void
     ) {
         self.connection = connection
         self.timeouts = timeouts
+        (self.isAllAPI, scanner) = (isAllAPI, HTTPHeadScanner(isForAPI: isAllAPI))
         self.admitBody = admitBody
         self.onBuffer = onBuffer
         self.onClose = onClose
@@ -100,7 +102,7 @@ final class HTTPResponder {
         let path = urlPath.map { String(cString: $0) } ?? String(parts[0].prefix { $0 != "#" })
         var valid = HTTPServer.Request(method: scanner.method, path: path, query: parts.count > 1 ? String(parts[1]) : "")
         valid.headers = headers
-        if valid.isForAPI {
+        if isAllAPI || valid.isForAPI {
             let body = request.pointee.input_buffer
             valid.body = Array(UnsafeBufferPointer(start: evbuffer_pullup(body, -1), count: evbuffer_get_length(body)))
             evbuffer_drain(body, valid.body.count)
@@ -252,7 +254,7 @@ final class HTTPResponder {
             bodyStream?.didSend()
         } else if phase == .writing, length == 0 {
             guard keepsAlive else { return linger() }
-            (phase, scanner, keepsAlive, bytesRead) = (.reading, HTTPHeadScanner(), false, 0)
+            (phase, scanner, keepsAlive, bytesRead) = (.reading, HTTPHeadScanner(isForAPI: isAllAPI), false, 0)
             isBodyAdmitted = false
             setDeadline(timeouts.idleMs)
             didRead(evbuffer_get_length(input))

@@ -57,6 +57,8 @@ package final class HTTPServer: Sendable {
     /// Gets the head of an API request with a large body. Returns the refusal, or nil if the body may be read.
     package typealias AdmitBody = @Sendable (_ head: Request) -> Answer?
 
+    package typealias Routes = (admitBody: AdmitBody, respond: Respond)
+
     /// Absolute deadlines: transferring a few bytes at a time does not extend them.
     package struct Timeouts: Sendable {
         /// For a connection's first request head, for each request body, and for writing each response.
@@ -73,12 +75,13 @@ package final class HTTPServer: Sendable {
     /// - Parameters:
     ///   - listener: the server takes ownership of it.
     ///   - tls: nil for plain HTTP.
+    ///   - isAllAPI: every path takes the methods and bodies of `/api/`.
     package init(
         _ listener: OpenListener, tls: (listener: ListenerTLS, refusals: RefusalLog)? = nil, timeouts: Timeouts = Timeouts(),
-        connectionsMax: Int = 64, admitBody: AdmitBody? = nil, respond: @escaping Respond
+        connectionsMax: Int = 64, isAllAPI: Bool = false, admitBody: AdmitBody? = nil, respond: @escaping Respond
     ) {
         // Created here so that its descriptors exist before the broker reports ready. Only the new thread uses it.
-        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, connectionsMax, admitBody, respond)
+        nonisolated(unsafe) let loop = HTTPLoop(listener.descriptor, mailbox, tls, timeouts, connectionsMax, isAllAPI, admitBody, respond)
         HostThread("http") { [hasEnded] in
             loop.run()
             hasEnded.withLock { $0 = true }

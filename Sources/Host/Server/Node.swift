@@ -25,6 +25,7 @@ package final class Node: Sendable {
     package let zookeeperListeners: [Listener]
     package let httpListener: Listener?
     private let http: HTTPServer?
+    private let registry: (listener: Listener, server: HTTPServer)?
     private let reactor: Reactor
     private let disks: [any Disk]
     private let logger: Logger
@@ -40,7 +41,8 @@ package final class Node: Sendable {
     /// - Parameter console: makes the handler of the console and its API, which are in a higher layer.
     /// - Throws: what is wrong, and what to do about it.
     package init(
-        _ settings: BrokerSettings, logger: Logger, mayMove: Bool = false, console: ((ConsoleHost) -> HTTPServer.Respond)? = nil
+        _ settings: BrokerSettings, logger: Logger, mayMove: Bool = false, console: ((ConsoleHost) -> HTTPServer.Respond)? = nil,
+        registry: ((ConsoleHost) -> HTTPServer.Routes)? = nil
     ) throws(SettingsProblems) {
         let started = SystemClock.instant()
         let settings = try settings.resolvingMetadataDirectory()
@@ -59,6 +61,7 @@ package final class Node: Sendable {
 
         var config = settings.broker
         config.endpoints = Self.endpoints(settings.advertised, open.clients)
+        config.servesSchemas = open.registry != nil
         config.controllerListeners = open.controllers.map(\.name)
         config.authenticatesAllClients = settings.listeners.allSatisfy(settings.authenticatesClients)
         let allowsAnonymous = config.properties["controller.listener.allow.anonymous"] ?? ""
@@ -88,9 +91,21 @@ package final class Node: Sendable {
         httpListener = open.http
         watcher = ListenerWatcher(broker, limits: listenerLimits, rates: reactor.connectionRates, tls: tls, logger: logger)
         let https = reactorSettings.tls[TLSListenerSettings.httpName].map { (listener: $0, refusals: reactor.refusals) }
+        let routes = HTTPRoutes(broker, reactor, state, settings: settings, logger: logger)
+        // The registry has the many clients.
+        let forConsole = open.registry == nil ? budget.httpConnections : max(64, budget.httpConnections / 8)
         http = open.ofHTTP.map {
-            let routes = HTTPRoutes.make(broker, reactor, limits, state, settings: settings, connectionsMax: budget.httpConnections, logger: logger, console: console)
-            return HTTPServer($0, tls: https, connectionsMax: budget.httpConnections, admitBody: routes.admitBody, respond: routes.respond)
+            let routes = routes.ofHTTPPort(limits, connectionsMax: forConsole, console: console)
+            return HTTPServer($0, tls: https, connectionsMax: forConsole, admitBody: routes.admitBody, respond: routes.respond)
+        }
+        if let listener = open.registry, let socket = open.ofRegistry, let registry {
+            let count = max(64, budget.httpConnections - forConsole)
+            let routes = registry(routes.host(at: listener, connectionsMax: count))
+            self.registry = (
+                listener, HTTPServer(socket, tls: https, connectionsMax: count, isAllAPI: true, admitBody: routes.admitBody, respond: routes.respond)
+            )
+        } else {
+            self.registry = nil
         }
         self.settings = settings
         self.broker = broker
@@ -154,6 +169,7 @@ package final class Node: Sendable {
         if !zookeeperListeners.isEmpty {
             line += " zookeeper=\(zookeeperListeners.map(\.shownAddress).joined(separator: ","))"
         }
+        if let registry { line += " registry=\(registry.listener.address)" }
         return line
     }
 
@@ -181,6 +197,7 @@ package final class Node: Sendable {
             return false
         }
         http?.stop()
+        registry?.server.stop()
         Self.release(disks)
         logger.info(
             "The broker has stopped.", metadata: ["stop.ms": "\((SystemClock.instant() - start) / 1_000_000)"]

@@ -2,6 +2,7 @@ import Glibc
 import Host
 import Logging
 import Loops
+import Metadata
 
 /// The broker's listening sockets: the data loops' for Kafka's clients, the quorum loop's for other replicas and for
 /// ZooKeeper's clients, and the one for HTTP.
@@ -11,9 +12,11 @@ struct NodeListeners {
     private(set) var controllers: [Listener] = []
     private(set) var zookeepers: [Listener] = []
     private(set) var http: Listener?
+    private(set) var registry: Listener?
     private(set) var ofDataLoops: [OpenListener] = []
     private(set) var ofQuorumLoop: [OpenListener] = []
     private(set) var ofHTTP: OpenListener?
+    private(set) var ofRegistry: OpenListener?
 
     var all: [Listener] { clients + controllers + zookeepers }
 
@@ -60,6 +63,10 @@ struct NodeListeners {
                 ofHTTP = open
                 http = listener.at(open.port)
             }
+            if let listener = settings.registryListener, !settings.broker.isControllerOnly {
+                let open = try Self.open(listener, settings.backlog, property: SchemaConfig.listener, mayMove: mayMove, logger)
+                (ofRegistry, registry) = (open, listener.at(open.port))
+            }
         } catch {
             close()
             throw SettingsProblems(problems: [error])
@@ -68,7 +75,7 @@ struct NodeListeners {
 
     /// Before loops run that own them.
     func close() {
-        for listener in ofDataLoops + ofQuorumLoop + [ofHTTP].compactMap({ $0 }) { Glibc.close(listener.descriptor) }
+        for listener in ofDataLoops + ofQuorumLoop + [ofHTTP, ofRegistry].compactMap({ $0 }) { Glibc.close(listener.descriptor) }
     }
 
     private static func open(

@@ -18,6 +18,9 @@ extension ConfigCatalogue {
             "http.listener", .string, "127.0.0.1:8080",
             does: "host:port of the HTTP server for the console, the API, /metrics, /health and /ready. Empty disables it. Needletail only.")
         add(
+            SchemaConfig.listener, .string, "",
+            does: "host:port of the schema registry's REST API. Empty disables it. Needletail only.")
+        add(
             "http.console.enable", .boolean, "true",
             does: "Serve the console and /api/v1 on http.listener. Needletail only.")
         add(

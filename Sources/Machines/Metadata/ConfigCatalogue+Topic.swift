@@ -10,6 +10,7 @@ extension ConfigCatalogue {
         addTopicReplication()
         addTopicTiers()
         addTopicMirroring()
+        addTopicSchemas()
     }
 
     private mutating func addTopic(

@@ -58,7 +58,7 @@ package struct ConfigCatalogue: Sendable {
     }
 
     /// Not in Kafka, and described only for the topics that set them.
-    package static let unlistedTopicNames: [String] = MirrorConfig.names + [ShareConfig.retentionMax]
+    package static let unlistedTopicNames: [String] = MirrorConfig.names + [ShareConfig.retentionMax] + SchemaConfig.topicNames
 
     private init(_ kind: String, _ fill: (inout ConfigCatalogue) -> Void) {
         self.kind = kind

@@ -168,6 +168,7 @@ extension Controller {
         if resource.kind == .topic { try MirrorConfig.checkChange(from: old, to: values) }
         if resource.kind == .topic { try ShareConfig.checkTopic(names: changed, in: draft.image) }
         if resource.kind == .topic {
+            try SchemaConfig.checkChange(of: resource.name, from: old, to: values, in: draft.image)
             for record in try TieringConfig.checkChange(of: resource.name, from: old, to: values, effective(draft.image)) { draft.add(record) }
         }
         // For a mirror that an earlier release created.

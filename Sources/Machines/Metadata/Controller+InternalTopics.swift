@@ -10,6 +10,7 @@ extension Controller {
     /// The records are independent of each other, and the next call continues where this one stopped.
     package func growInternalTopics() -> [MetadataRecord] {
         InternalTopic.all.flatMap { missingConfigs(of: $0) + addReplicas(to: $0) }
+            + (image.managesSchemas ? addReplicas(to: .schemas) : [])
     }
 
     /// Topics created by earlier releases may lack these.

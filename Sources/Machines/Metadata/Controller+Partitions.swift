@@ -46,6 +46,9 @@ extension Controller {
                     + "\(request.count) would not be an increase.")
         }
         if let rules = InternalTopic(named: topic.name) { throw rules.repartitionError }
+        if topic.name == TopicName.schemas, image.managesSchemas {
+            throw MetadataError(.policyViolation, "The schema registry needs \(topic.name) to have exactly one partition.")
+        }
         let more = Int(request.count - topic.partitionCount)
         let existing = image.partitions(of: topic)
         let factor = existing.first?.replicas.count ?? 1

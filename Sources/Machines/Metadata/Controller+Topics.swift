@@ -85,6 +85,7 @@ extension Controller {
         var values = try checkTopicConfigs(topic.configs)
         try MirrorConfig.checkCreation(of: topic.name, with: values, in: draft.image)
         try ShareConfig.checkTopic(names: values.map(\.name), in: draft.image)
+        try SchemaConfig.checkChange(of: topic.name, from: [:], to: values.reduce(into: [:]) { $0[$1.name] = $1.value }, in: draft.image)
         try image.checkNotRestoring()
         if values.contains(where: { $0.name == TieringConfig.enable }) {
             _ = try TieringConfig.checkChange(of: topic.name, from: [:], to: values.reduce(into: [:]) { $0[$1.name] = $1.value }, configs)

@@ -20,6 +20,9 @@ package struct InternalTopic: Sendable {
             TopicName.shareGroupState, "share.coordinator.state.topic", holds: "share group offsets"),
     ]
 
+    /// Protected in the same way while the schema registry is on.
+    package static let schemas = InternalTopic(TopicName.schemas, "offsets.topic", holds: "schemas")
+
     private init(_ name: String, _ propertyPrefix: String, holds contents: String) {
         self.name = name
         self.propertyPrefix = propertyPrefix
@@ -34,7 +37,7 @@ package struct InternalTopic: Sendable {
     /// Configs that are always set on the topic itself, so that broker defaults do not apply.
     package var pinnedConfigs: [(name: String, value: String)] {
         let common = [("cleanup.policy", "compact"), ("write.caching", "false")]
-        return TopicName.inheritsUncleanElection(name)
+        return TopicName.inheritsUncleanElection(name) && name != TopicName.schemas
             ? common : common + [("unclean.leader.election.enable", "false")]
     }
 

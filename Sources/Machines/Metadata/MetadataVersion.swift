@@ -22,8 +22,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case znodeImport = 8
     /// Tiered storage and restore points.
     case tieredStorage = 9
+    /// The schema registry, and the topic configs for validation.
+    case schemaRegistry = 10
 
-    package static let latest: MetadataVersion = .tieredStorage
+    package static let latest: MetadataVersion = .schemaRegistry
     package static let feature: String = "metadata.version"
 
     /// Followers may ask their leaders to stream.

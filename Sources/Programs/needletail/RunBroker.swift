@@ -27,7 +27,7 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
         do throws(SettingsProblems) {
             let node = try Node(
                 try readSettings(properties, logger), logger: logger, mayMove: mayMove,
-                console: WebConsole.routes)
+                console: WebConsole.routes, registry: RegistryServer.routes)
             threshold.attach(to: node.broker.rootLogger)
             running.withLock { $0 = node }
             guard try node.waitUntilReady() else { return }

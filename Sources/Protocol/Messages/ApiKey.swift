@@ -99,6 +99,8 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
     case describeShareState = 9003
     case listShareStartOffsets = 9004
     case restoreCluster = 9005
+    case schemaRegistry = 9006
+    case readSchemaLog = 9007
 
     /// The protocol's own name, as in `ApiVersions`.
     package var name: String {
@@ -200,6 +202,8 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .describeShareState: "DescribeShareState"
             case .listShareStartOffsets: "ListShareStartOffsets"
             case .restoreCluster: "RestoreCluster"
+            case .schemaRegistry: "SchemaRegistry"
+            case .readSchemaLog: "ReadSchemaLog"
         }
     }
 
@@ -303,6 +307,8 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .describeShareState: 0...0
             case .listShareStartOffsets: 0...0
             case .restoreCluster: 0...0
+            case .schemaRegistry: 0...0
+            case .readSchemaLog: 0...0
         }
     }
 
@@ -406,6 +412,8 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .describeShareState: 0
             case .listShareStartOffsets: 0
             case .restoreCluster: 0
+            case .schemaRegistry: 0
+            case .readSchemaLog: 0
         }
     }
 }

@@ -10,7 +10,7 @@ package import Vocabulary
 ///   - scratch: the codecs' working memory, to be kept from call to call.
 package func admit(
     _ batch: UnsafeMutableRawBufferPointer, rules: ProduceRules, produceVersion: Int16, now: Timestamp,
-    scratch: CodecScratch? = nil, effort: AdmissionEffort = .any
+    scratch: CodecScratch? = nil, effort: AdmissionEffort = .any, inspector: (any RecordInspector)? = nil
 ) -> ProduceVerdict {
     do throws(Refusal) {
         if isMirrorRun(batch.bytes) { return try admitMirrorRun(batch, scratch: scratch ?? CodecScratch(), effort: effort) }
@@ -19,7 +19,7 @@ package func admit(
         try checkSize(header.sizeInBytes, rules)
         try checkChecksum(batch.bytes, header)
         try checkHeader(header)
-        return try admitRecords(batch, header, rules, now, scratch ?? CodecScratch(), effort)
+        return try admitRecords(batch, header, rules, now, scratch ?? CodecScratch(), effort, inspector)
     } catch {
         return .refused(error.code, message: error.message, badRecords: error.badRecords)
     }
@@ -28,7 +28,7 @@ package func admit(
 /// Validates the records, then corrects the header in place or rebuilds the batch.
 private func admitRecords(
     _ batch: UnsafeMutableRawBufferPointer, _ source: BatchHeader, _ rules: ProduceRules, _ now: Timestamp,
-    _ scratch: CodecScratch, _ effort: AdmissionEffort
+    _ scratch: CodecScratch, _ effort: AdmissionEffort, _ inspector: (any RecordInspector)?
 ) throws(Refusal) -> ProduceVerdict {
     let target = rules.targetCodec(for: source)
     if target.codec != source.codec, effort != .any { return .postponed }
@@ -49,6 +49,7 @@ private func admitRecords(
         throw Refusal(error)
     }
     try judge.verdict()
+    if let schemas = rules.schemas, let verdict = inspector?.inspect(payload, count: source.recordCount, schemas) { return verdict }
 
     var header = source
     header.setBrokerFields(codec: target.codec, rules.timestampType, maxCreateTime: judge.maxTimestamp, now: now.milliseconds)

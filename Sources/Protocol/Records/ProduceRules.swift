@@ -22,6 +22,8 @@ package struct ProduceRules: Equatable, Sendable {
     package var isCompacted: Bool
     /// How long after its timestamp a record may be scheduled for. Nil: no limit.
     package var scheduleMaxMs: Int64?
+    /// Applied by a `RecordInspector`.
+    package var schemas: SchemaValidation?
     /// How much memory one batch's records may take, decompressed. Kafka knows no such bound.
     package var decompressedBytesMax: Int
 

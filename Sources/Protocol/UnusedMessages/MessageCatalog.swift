@@ -103,6 +103,8 @@ package enum MessageCatalog {
         DescribeShareStateRequest.self,
         ListShareStartOffsetsRequest.self,
         RestoreClusterRequest.self,
+        SchemaRegistryRequest.self,
+        ReadSchemaLogRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -203,6 +205,8 @@ package enum MessageCatalog {
         DescribeShareStateResponse.self,
         ListShareStartOffsetsResponse.self,
         RestoreClusterResponse.self,
+        SchemaRegistryResponse.self,
+        ReadSchemaLogResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

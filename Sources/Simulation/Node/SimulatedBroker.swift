@@ -37,6 +37,7 @@ enum SimulatedBroker {
         for index in 0..<options.workload.kafka.transactors { cluster.addKafkaClient(port: kafkaPort, line: Int32(index / 2)) }
         if options.workload.compaction.isEnabled { cluster.compaction = CompactionWorkload(options.workload.compaction, cluster: cluster) }
         if options.workload.shares.isEnabled { cluster.shares = ShareWorkload(options.workload.shares, cluster: cluster) }
+        if options.usesSchemas { cluster.schemas = SchemaWorkload(cluster: cluster) }
         if options.isSecured {
             for client in cluster.kafkaClients { client.user = .app }
             // ACLs need a later metadata.version.
@@ -79,6 +80,8 @@ enum SimulatedBroker {
             config.properties["offsets.topic.num.partitions"] = "1"
             config.properties["transaction.state.log.num.partitions"] = "2"
         }
+        config.servesSchemas = options.usesSchemas
+        if options.usesSchemas { config.properties.merge(SchemaWorkload.brokerProperties) { known, _ in known } }
         config.properties.merge(options.workload.shares.brokerProperties) { _, given in given }
         config.properties.merge(options.workload.compaction.brokerProperties) { _, given in given }
         config.properties.merge(options.store.brokerProperties) { _, given in given }

@@ -6,6 +6,7 @@ import Partitions
 import Records
 package import Replication
 package import Requests
+import SchemaAPIs
 import Vocabulary
 package import Wire
 
@@ -49,6 +50,7 @@ package final class ProduceHandler: InPlaceHandler {
     /// Nil without an authorizer.
     private let grants: GrantCache?
     private let codecs: CodecScratch = CodecScratch()
+    private let schemas: SchemaInspector
     private var staging: ProduceStaging = ProduceStaging()
     private var inflationLeft: Int = ProduceHandler.burstInflationMax
     private var verification: (topologyVersion: UInt64, isEnabled: Bool) = (.max, true)
@@ -64,6 +66,7 @@ package final class ProduceHandler: InPlaceHandler {
         appender = ProduceAppender(loop: loop, writer: writer, verifier: verifier, responder: responder)
         forwarder = ProduceForwarder(loop: loop, peers: peers, responder: responder)
         disks = DiskAdmission(loop: loop)
+        schemas = SchemaInspector(loop.broker, .onLoop)
         grants = loop.hasAuthorizer ? GrantCache(loop: loop) : nil
     }
 
@@ -73,6 +76,7 @@ package final class ProduceHandler: InPlaceHandler {
 
     package func flush() {
         inflationLeft = Self.burstInflationMax
+        schemas.beginBurst()
         if !staging.isEmpty { appender.append(&staging) }
     }
 
@@ -90,10 +94,12 @@ package final class ProduceHandler: InPlaceHandler {
             try stageTopics(
                 Scope(body: request.body, pending: pending, validation: validation, routes: routes), &at)
         } catch {
+            schemas.discardViolations()
             staging.withdrawLast()
             throw error
         }
         if staging.isPostponed { return try validateInPool(request, routes: routes) }
+        schemas.reportViolations(of: request.context, on: loop)
         if !pending.remoteBatches.isEmpty { forwarder.forward(pending, request.body) }
         // With acks=0 an error closes the connection, and no later request may take effect before that.
         if pending.acks == 0 && pending.mayFail || staging.pendings.count >= Self.stagedRequestsMax {
@@ -104,14 +110,17 @@ package final class ProduceHandler: InPlaceHandler {
     /// The whole request waits for its large batches, and the connection's later requests wait for it.
     private func validateInPool(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
         staging.withdrawLast()
-        let work = ProduceWork(request.body, version: request.context.version, now: loop.turn.now.timestamp)
+        schemas.discardViolations()
+        let work = ProduceWork(
+            request.body, version: request.context.version, now: loop.turn.now.timestamp,
+            schemas: SchemaInspector(loop.broker, .inPool))
         var at = 0
         let draft = try readHead(of: request, &at)
         try stageTopics(
             Scope(body: request.body, pending: draft, validation: .deferred(work), routes: routes), &at)
         let connection = request.connection
         connection.beginAlone()
-        loop.work.run(work, for: connection) { [unowned self] in
+        work.run(for: request, on: loop) { [unowned self] in
             // It must not take another route than the requests that are still ahead of it.
             let routes =
                 connection.hasRepliesOutstanding(before: request.sequence)
@@ -290,7 +299,7 @@ package final class ProduceHandler: InPlaceHandler {
         var rules = topic.config.produce
         if isDeadLetter(for: topic.name, pending) {
             // The task's own topic has accepted it. Its letter has more headers, and may compress worse.
-            (rules.maxMessageBytes, rules.compression) = (Int(Int32.max), .producer)
+            (rules.maxMessageBytes, rules.compression, rules.schemas) = (Int(Int32.max), .producer, nil)
         }
         validate(records, for: partition, rules, result, scope)
     }
@@ -333,7 +342,7 @@ package final class ProduceHandler: InPlaceHandler {
         let before = codecs.unpackedBytes
         let verdict = admit(
             batch, rules: rules, produceVersion: version, now: loop.turn.now.timestamp, scratch: codecs,
-            effort: .unpacking(bytesMax: min(Self.batchInflationMax, inflationLeft)))
+            effort: .unpacking(bytesMax: min(Self.batchInflationMax, inflationLeft)), inspector: schemas)
         inflationLeft -= codecs.unpackedBytes - before
         // The abandoned attempt took time too.
         if case .postponed = verdict { inflationLeft = max(0, inflationLeft - Self.batchInflationMax) }

@@ -1,5 +1,7 @@
 import Loops
 import Records
+import Requests
+import SchemaAPIs
 import Vocabulary
 
 /// A Produce request with batches that are long to look at: compressed ones that unpack to much, or such as the topic
@@ -12,6 +14,7 @@ final class ProduceWork: Work, @unchecked Sendable {
     private let version: Int16
     private let now: Timestamp
     private var batches: [(result: Int, range: Range<Int>, rules: ProduceRules)] = []
+    private var schemas: SchemaInspector
     private var next = 0
     private var verdicts = [Int: ProduceVerdict]()
     private var rebuiltBytes = 0
@@ -19,7 +22,8 @@ final class ProduceWork: Work, @unchecked Sendable {
     /// What the batches of one request may take that are packed anew: small ones can unpack to a thousand times their size.
     private static let rebuiltBytesMax = 128 << 20
 
-    init(_ frame: UnsafeMutableRawBufferPointer, version: Int16, now: Timestamp) {
+    init(_ frame: UnsafeMutableRawBufferPointer, version: Int16, now: Timestamp, schemas: SchemaInspector) {
+        self.schemas = schemas
         self.frame = .allocate(byteCount: frame.count, alignment: 8)
         self.frame.copyMemory(from: UnsafeRawBufferPointer(frame))
         self.version = version
@@ -30,6 +34,20 @@ final class ProduceWork: Work, @unchecked Sendable {
 
     /// - Parameter result: the partition's place in the request's answer.
     func add(_ range: Range<Int>, _ rules: ProduceRules, result: Int) { batches.append((result, range, rules)) }
+
+    /// A batch may name a schema that this broker has not seen yet. The request is then validated again.
+    func run(for request: InPlaceRequest, on loop: LoopEnvironment, completion: @escaping () -> Void) {
+        loop.work.run(self, for: request.connection) { [self, unowned loop] in
+            guard schemas.needsCatchUp else {
+                schemas.reportViolations(of: request.context, on: loop)
+                return completion()
+            }
+            loop.catchUpSchemas { [self] problem in
+                (schemas, next, rebuiltBytes) = (SchemaInspector(loop.broker, .caughtUp(problem: problem)), 0, 0)
+                run(for: request, on: loop, completion: completion)
+            }
+        }
+    }
 
     func step() -> Bool {
         guard next < batches.count else { return false }
@@ -42,7 +60,7 @@ final class ProduceWork: Work, @unchecked Sendable {
         }
         let batch = UnsafeMutableRawBufferPointer(rebasing: frame[range])
         let original = try? BatchHeader(batch.bytes)
-        let verdict = admit(batch, rules: rules, produceVersion: version, now: now)
+        let verdict = admit(batch, rules: rules, produceVersion: version, now: now, inspector: schemas)
         // If leadership moves meanwhile, the batch is forwarded, and the new leader must see the producer's header.
         original?.write(batch)
         if case .rebuilt(let bytes, _) = verdict { rebuiltBytes += bytes.count }

@@ -23,7 +23,7 @@ package enum PeerFailure: Error, Equatable {
 /// A broker handles a connection's requests one at a time, so each purpose has its own connection.
 package enum PeerPurpose: Hashable {
     case replication, catchUp, repair, groupLag, verification, markers, forwarding
-    case shareReads, shareWrites, shareAdmin, deadLetters, probe
+    case shareReads, shareWrites, shareAdmin, deadLetters, probe, schemas
 }
 
 /// One data loop's connections to the other brokers.

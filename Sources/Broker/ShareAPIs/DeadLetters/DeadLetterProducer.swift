@@ -68,34 +68,9 @@ struct DeadLetterProducer {
         if partition.disk.standing == .full {
             return completion(Problem(message: "the log directory is full"))
         }
-        var batch = batch
-        batch.withUnsafeMutableBytes { bytes in
-            guard let header = try? BatchHeader(bytes.bytes, at: 0) else {
-                invariantFailed("a locally built batch has no valid header")
-            }
-            var items = [AppendItem(bytes: bytes, header: header, transaction: .known)]
-            let appended = writer.append(&items, to: partition, awaitsCommit: true)
-            guard appended.failure == nil, case .appended(let base, _) = items[0].outcome else {
-                return completion(Problem(message: appended.failure?.message ?? "the log rejected the batch"))
-            }
-            let waiter = Waiter(completion)
-            let end = base + Int64(header.lastOffsetDelta) + 1
-            writer.awaitCommit(of: appended, on: partition, upTo: end, waiter, tag: 0)
-            writer.setTimeout(of: waiter, milliseconds: Self.timeoutMs)
-            // The commit may have happened within the append.
-            writer.wake(loop.id.bit, for: partition)
+        let problem = writer.commit(batch, to: partition, timeoutMs: Self.timeoutMs) {
+            completion($1.map { Problem(message: $0) })
         }
-    }
-
-    private final class Waiter: CommitWaiter {
-        var commitWait: CommitWait = CommitWait()
-        private var completion: Completion?
-
-        init(_ completion: @escaping Completion) { self.completion = completion }
-
-        func commitFailed(tag: Int, _ code: ErrorCode, _ message: String) {
-            completion.take()?(Problem(message: message))
-        }
-        func commitWaitEnded() { completion.take()?(nil) }
+        if let problem { completion(Problem(message: problem)) }
     }
 }

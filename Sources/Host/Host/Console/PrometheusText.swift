@@ -146,6 +146,7 @@ package enum PrometheusText {
 
         partitionNumbers(&text, partitions)
         groupLags(&text, metrics.groupLags, now: process.now)
+        SchemaMetricsText.render(&text, metrics.schemas.current)
         RemoteMetricsText.render(&text, metrics.remote.counters)
         ShareMetricsText.render(&text, metrics.shares, loops.map(\.counters.shares), now: process.now)
 

@@ -17,30 +17,49 @@ package struct ConsoleHost: Sendable {
 }
 
 /// Divides the HTTP port's requests between the console and the operator routes.
-enum HTTPRoutes {
-    static func make(
-        _ broker: Broker, _ reactor: Reactor, _ limits: ConnectionLimits, _ state: NodeState,
-        settings: BrokerSettings, connectionsMax: Int,
-        logger: Logger, console: ((ConsoleHost) -> HTTPServer.Respond)?
-    ) -> (admitBody: HTTPServer.AdmitBody, respond: HTTPServer.Respond) {
+struct HTTPRoutes {
+    private let broker: Broker
+    private let reactor: Reactor
+    private let state: NodeState
+    private let httpListener: Listener?
+    private let authenticator: HTTPAuthenticator
+    private let policy: ClientListenerPolicy
+    private let audit: HTTPAudit
+    private let configs: EffectiveConfigs
+
+    init(_ broker: Broker, _ reactor: Reactor, _ state: NodeState, settings: BrokerSettings, logger: Logger) {
+        (self.broker, self.reactor, self.state, httpListener) = (
+            broker, reactor, state, settings.httpListener
+        )
         // The admin clients of a controller-only node are those of its controller listeners.
         let listeners = (broker.config.isControllerOnly ? settings.controllerListeners : settings.listeners)
             .map(\.name)
-        let authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
-        let (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
-        let configs = EffectiveConfigs(
+        authenticator = HTTPAuthenticator(broker.config.security, clientListeners: listeners)
+        (policy, audit) = (ClientListenerPolicy(broker, listeners: listeners), HTTPAudit(logger))
+        configs = EffectiveConfigs(
             image: ClusterImage(), broker: broker.config.nodeID, staticProperties: broker.config.properties)
-        let host = settings.httpListener?.host ?? ""
+    }
+
+    func host(at listener: Listener?, connectionsMax: Int) -> ConsoleHost {
+        let host = listener?.host ?? ""
         let advertised = broker.config.endpoints.map(\.host) + [broker.config.quorum.endpoint?.host ?? ""]
         let originGuard = OriginGuard(
             ownNames: advertised + [host, Node.hostName()], allowed: configs.list("http.allowed.hosts"))
-        let operatorRoutes = Console.routes(
-            broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
-        let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: isLoopback(host))
-        let consoleHost = ConsoleHost(
+
+        let access = APIAccess(broker, authenticator, policy, audit, isOnLoopback: Self.isLoopback(host))
+        return ConsoleHost(
             broker: broker, reactor: reactor, access: access, originGuard: originGuard,
             connectionsMax: connectionsMax
-        ) { state.phase == .ready }
+        ) { [state] in state.phase == .ready }
+    }
+
+    func ofHTTPPort(
+        _ limits: ConnectionLimits, connectionsMax: Int, console: ((ConsoleHost) -> HTTPServer.Respond)?
+    ) -> HTTPServer.Routes {
+        let consoleHost = host(at: httpListener, connectionsMax: connectionsMax)
+        let (originGuard, access) = (consoleHost.originGuard, consoleHost.access)
+        let operatorRoutes = Console.routes(
+            broker, reactor, limits, state, access: HTTPAccess(broker, authenticator, policy, audit))
         let consoleRoutes = configs.isOn("http.console.enable") ? console?(consoleHost) : nil
 
         let consoleIsOff = HTTPServer.Answer.error(

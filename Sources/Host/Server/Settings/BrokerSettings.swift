@@ -28,6 +28,8 @@ package struct BrokerSettings: Sendable {
     package var journalDirs: [String]
     /// Nil: no HTTP.
     package var httpListener: Listener?
+    /// Shares the TLS settings of `httpListener`.
+    package var registryListener: Listener?
     /// Nobody asked for that port: Kafka opens none.
     package var mayMoveHTTP = false
     package var backlog: Int32
@@ -82,6 +84,7 @@ package struct BrokerSettings: Sendable {
         journalDirs = journals.isEmpty ? logDirs : journals.count == 1 ? logDirs.map { _ in journals[0] } : journals
         httpListener = reader.address("http.listener")
         mayMoveHTTP = properties["http.listener"] == nil
+        registryListener = reader.address(SchemaConfig.listener)
         backlog = Int32(clamping: reader.int("socket.listen.backlog.size"))
         connectionsMax = reader.int("max.connections")
         connectionsPerAddressMax = reader.int("max.connections.per.ip")
@@ -129,7 +132,7 @@ package struct BrokerSettings: Sendable {
         saslServices = sasl.finish(reader: &reader)
         let superUsers = security.superUsers(&reader)
         broker.authorizer = security.authorizer(superUsers: superUsers, &reader)
-        let listening = (all + zookeeperListeners + [httpListener].compactMap { $0 }).map(\.name) + [controllerListener].compactMap { $0 }
+        let listening = (all + zookeeperListeners + [httpListener ?? registryListener].compactMap { $0 }).map(\.name) + [controllerListener].compactMap { $0 }
         let tls = TLSListenerSettings.all(properties, listening: listening, protocols: protocols, reader: &reader)
         self.tls = tls
         broker.quotas = Self.quotas(reader)

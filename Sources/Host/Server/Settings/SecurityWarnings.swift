@@ -10,7 +10,9 @@ struct SecurityWarnings {
     init(_ settings: BrokerSettings, superUsers: Set<Principal>, certified: Set<String>) {
         let security = settings.broker.security
         let kafka = settings.listeners + settings.controllerListeners
-        let all = kafka + settings.zookeeperListeners + [settings.httpListener].compactMap { $0 }
+        let all =
+            kafka + settings.zookeeperListeners
+            + [settings.httpListener, settings.registryListener].compactMap { $0 }
         func authenticates(_ listener: Listener) -> Bool {
             let listenerSecurity = security[listener.name]
             return !listenerSecurity.allowsPlaintext

@@ -12,11 +12,13 @@ package enum TieringConfig {
         isEnabled(for: topic, image.config(.topic(topic)))
     }
 
-    /// Group and queue positions are backed up unless the operator opts out. A restore aborts open transactions,
+    /// Schemas and consumer positions are backed up unless the operator opts out. A restore aborts open transactions,
     /// and needs no transaction state.
     private static func isEnabled(for topic: String, _ values: Controller.Values) -> Bool {
         if topic == TopicName.transactionState { return false }
-        return isOn(values[enable]) || TopicName.isInternal(topic) && !isOn(values[deleteOnDisable])
+        return isOn(values[enable])
+            || (TopicName.isInternal(topic) || SchemaConfig.isManaged(values))
+                && !isOn(values[deleteOnDisable])
     }
 
     private static func isOn(_ value: String?) -> Bool {

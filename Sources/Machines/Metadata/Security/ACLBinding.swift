@@ -75,6 +75,9 @@ package struct ACLBinding: Hashable, Comparable, Sendable, CustomStringConvertib
     /// As a literal name, matches every resource of the type.
     package static let anyResource: ExactText = "*"
     package static let anyPrincipal: ExactText = "User:*"
+    /// A registry subject is a topic resource with this prefix, which no topic's name can have. Kafka's tools
+    /// would fail on a new resource type.
+    package static let subjectPrefix: String = "/subjects/"
     package static let anyHost: String = "*"
 
     package var resourceType: ACLResourceType

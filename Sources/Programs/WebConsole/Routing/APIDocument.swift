@@ -163,7 +163,7 @@ struct APIDocument: Sendable {
         }
     }
 
-    private static func decode(_ text: Substring, isQuery: Bool) throws(APIError) -> String {
+    static func decode(_ text: Substring, isQuery: Bool) throws(APIError) -> String {
         var (rest, bytes) = (ArraySlice(text.utf8), [UInt8]())
         while let byte = rest.popFirst() {
             guard byte == UInt8(ascii: "%") else {

@@ -35,7 +35,7 @@ struct Dev: ParsableCommand {
 
     @Option(
         name: .long,
-        help: "Port for Kafka clients. 0 picks free ports, also for HTTP and ZooKeeper.")
+        help: "Port for Kafka clients. 0 picks free ports, also for the other services.")
     var port: UInt16 = 9092
 
     @Option(name: .long, help: "Port for the web console, the HTTP API, metrics and health checks. (default: 8080)")
@@ -43,6 +43,9 @@ struct Dev: ParsableCommand {
 
     @Option(name: .long, help: "Port for ZooKeeper clients. (default: 2181)")
     var zookeeperPort: UInt16?
+
+    @Option(name: .long, help: "Port for the schema registry. (default: 8081; with N brokers, from 8080+N)")
+    var registryPort: UInt16?
 
     @Option(name: .long, help: "Number of broker processes, from 1 to 9.")
     var brokers = 1
@@ -83,8 +86,8 @@ struct Dev: ParsableCommand {
         let override = try (tiered ? Self.tieringProperties(directory) : []) + override
         if brokers > 1 || secure {
             let cluster = DevCluster(
-                directory: directory, count: brokers, port: port, httpPort: httpPort, zookeeperPort: zookeeperPort, overrides: override,
-                isSecure: secure)
+                directory: directory, count: brokers, port: port, httpPort: httpPort, zookeeperPort: zookeeperPort, registryPort: registryPort,
+                overrides: override, isSecure: secure)
             return try cluster.run(restarts: restart, logging)
         }
         if let count = DevCluster.count(in: directory) {
@@ -96,6 +99,7 @@ struct Dev: ParsableCommand {
         properties.setDefault("listeners", "PLAINTEXT://127.0.0.1:\(port)")
         properties.setDefault("http.listener", "127.0.0.1:\(httpPort ?? (port == 0 ? 0 : 8080))")
         properties.setDefault("zookeeper.listeners", "127.0.0.1:\(zookeeperPort ?? (port == 0 ? 0 : 2181))")
+        properties.setDefault("schema.registry.listener", "127.0.0.1:\(registryPort ?? (port == 0 ? 0 : 8081))")
         properties.setDefault("log.dirs", directory)
         // As in the configuration that Kafka comes with: nobody waits for more members to come.
         properties.setDefault("group.initial.rebalance.delay.ms", "0")

@@ -18,6 +18,7 @@ struct DevCluster {
     let port: UInt16
     let httpPort: UInt16?
     let zookeeperPort: UInt16?
+    let registryPort: UInt16?
     let overrides: [String]
     let isSecure: Bool
 
@@ -26,6 +27,7 @@ struct DevCluster {
         "node.id", "broker.id", "cluster.id", "listeners", "advertised.listeners",
         "controller.listener.names",
         "controller.quorum.voters", "controller.quorum.bootstrap.servers", "process.roles", "http.listener",
+        "schema.registry.listener",
         "zookeeper.listeners", "log.dir", "log.dirs",
     ]
 
@@ -147,6 +149,7 @@ struct DevCluster {
         properties.setDefault("controller.listener.names", "CONTROLLER")
         properties.setDefault("controller.quorum.voters", voters)
         properties.setDefault("http.listener", address(ports.http[place]))
+        properties.setDefault("schema.registry.listener", address(ports.registry[place]))
         properties.setDefault("zookeeper.listeners", address(ports.zookeeper[place]))
         properties.setDefault("log.dirs", "\(directory)/\(id)")
         properties.setDefault("group.initial.rebalance.delay.ms", "0")
@@ -173,11 +176,12 @@ struct DevCluster {
         let controllers: [UInt16]
         let http: [UInt16]
         let zookeeper: [UInt16]
+        let registry: [UInt16]
 
         init(_ cluster: DevCluster) throws {
             var taken: Set<UInt16> = []
             let first = cluster.port
-            for asked in [Int(first) + 100, Int(cluster.httpPort ?? 0), Int(cluster.zookeeperPort ?? 0)] where asked + cluster.count > Int(UInt16.max) {
+            for asked in [Int(first) + 100, Int(cluster.httpPort ?? 0), Int(cluster.zookeeperPort ?? 0), Int(cluster.registryPort ?? 0)] where asked + cluster.count > Int(UInt16.max) {
                 throw failure("port \(asked) is too high to give each broker a consecutive port; choose a lower port")
             }
             let kept = cluster.ids.map { Self.controller(of: cluster.file($0)) }
@@ -187,7 +191,7 @@ struct DevCluster {
                 first == 0 ? try Self.free(nil, &taken) : first + UInt16(id - 1)
             }
             taken.formUnion(clients)
-            for asked in [cluster.httpPort, cluster.zookeeperPort] {
+            for asked in [cluster.httpPort, cluster.zookeeperPort, cluster.registryPort] {
                 if let asked, asked > 0 { taken.formUnion(cluster.ids.map { asked + UInt16($0 - 1) }) }
             }
             func wish(_ base: UInt16, _ id: Int) -> UInt16? { first == 0 ? nil : base + UInt16(id - 1) }
@@ -200,6 +204,8 @@ struct DevCluster {
             }
             http = try own(cluster.httpPort, 8080)
             zookeeper = try own(cluster.zookeeperPort, 2181)
+            // The HTTP ports count up from 8080.
+            registry = try own(cluster.registryPort, 8080 + UInt16(cluster.count))
         }
 
         /// The one that the other voters know a broker by since the cluster was formatted.

@@ -1,0 +1,86 @@
+import JSONValues
+import Vocabulary
+
+/// Requests that read one subject.
+struct SubjectQueries {
+    private let call: RegistryCall
+    private let subject: Subject
+
+    init(_ call: RegistryCall, _ name: String) throws(RegistryError) {
+        (self.call, subject) = (call, call.state.resolvingAlias(Subject(name, in: call.context)))
+        try call.require(.describe, on: subject)
+    }
+
+    func versions() throws(RegistryError) -> RegistryOutcome {
+        let (deletedOnly, negates) = (call.flag("deletedOnly"), call.flag("deletedAsNegative"))
+        let found = try existing(deleted: deletedOnly || call.flag("deleted")).filter {
+            $0.isDeleted || !deletedOnly
+        }
+        return call.page(found) { .of($0.isDeleted && negates ? -$0.version : $0.version) }
+    }
+
+    func version(_ name: String, textOnly: Bool) throws(RegistryError) -> RegistryOutcome {
+        let number = try call.version(name)
+        let entry = try call.find(number, of: subject, deleted: call.flag("deleted"))
+        return textOnly
+            ? RegistryOutcome(text: try call.text(of: entry.schema), isStable: number > 0)
+            : try response(entry, isStable: number > 0)
+    }
+
+    func referrers(of name: String) throws(RegistryError) -> RegistryOutcome {
+        let entry = try call.find(try call.version(name), of: subject, deleted: true)
+        let keys = call.state.referrers(
+            of: VersionKey(subject: subject, version: entry.version), deleted: false)
+        return call.page(Set(keys.compactMap { call.state[$0]?.id }).sorted()) { .of($0) }
+    }
+
+    func latestWithMetadata() throws(RegistryError) -> RegistryOutcome {
+        let wanted = zip(call.parameters("key"), call.parameters("value"))
+        let found = try existing(deleted: call.flag("deleted")).last { entry in
+            wanted.allSatisfy { entry.schema.contract.property($0) == $1.exact }
+        }
+        guard let found else { throw .noSchema() }
+        return try response(found, isStable: false)
+    }
+
+    func lookUp() throws(RegistryError) -> RegistryOutcome {
+        let (body, versions) = (try call.body(), try existing(deleted: call.flag("deleted")))
+        guard let found = try Candidate(body, for: subject, call, isNew: false).match(among: versions) else {
+            throw .noSchema()
+        }
+        return try response(found, isStable: true)
+    }
+
+    /// - Parameter name: nil for the check that a registration makes.
+    func check(against name: String?) throws(RegistryError) -> RegistryOutcome {
+        var versions = call.state.versions(of: subject)
+        if let name {
+            let number = try call.version(name)
+            versions = number == -1 ? versions.suffix(1) : versions.filter { $0.version == number }
+            if number > 0, versions.isEmpty { throw .noVersion(number) }
+        }
+        let (body, isVerbose) = (try call.body(), call.flag("verbose"))
+        let reasons: [String]
+        do {
+            var candidate = try Candidate(body, for: subject, call, isNew: true)
+            candidate.inheritContract(from: versions.last)
+            reasons = try candidate.incompatibilities(with: versions)
+        } catch {
+            guard isVerbose, error.code == 42201 else { throw error }
+            reasons = [error.message]
+        }
+        let verdict: JSON = ["is_compatible": .bool(reasons.isEmpty)]
+        return RegistryOutcome(isVerbose ? verdict.adding(["messages": .strings(reasons)]) : verdict)
+    }
+
+    private func existing(deleted: Bool) throws(RegistryError) -> [SubjectVersion] {
+        let versions = call.state.versions(of: subject, deleted: deleted)
+        if versions.isEmpty { throw .noSubject(subject) }
+        return versions
+    }
+
+    private func response(_ entry: SubjectVersion, isStable: Bool) throws(RegistryError) -> RegistryOutcome {
+        RegistryOutcome(
+            call.json(entry, of: subject, text: try call.text(of: entry.schema)), isStable: isStable)
+    }
+}
