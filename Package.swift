@@ -198,6 +198,7 @@ let tests: [(name: String, uses: [String])] = [
     ("ZooKeeperTests", ["ZooKeeper", "Wire", "Vocabulary"]),
     ("AuthenticationTests", ["Authentication", "Cryptography", "Vocabulary", "JSONValues"]),
     ("AvroSchemasTests", ["AvroSchemas", "SchemaModel", "Vocabulary"]),
+    ("SchemaRegistryTests", ["SchemaRegistry", "Schemas", "JSONValues", "Messages", "Vocabulary"]),
     ("MetadataTests", ["Metadata", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),

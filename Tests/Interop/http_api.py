@@ -27,6 +27,8 @@ class Response:
 
 
 class API:
+    prefix = "/api/v1"
+
     def __init__(self, port: int, headers: dict[str, str] | None = None, context: ssl.SSLContext | None = None) -> None:
         self.port, self.headers, self.context = port, headers or {}, context
 
@@ -37,7 +39,7 @@ class API:
             connection = HTTPSConnection("127.0.0.1", self.port, timeout=60, context=self.context)
         with closing(connection):
             data = json.dumps(body).encode() if isinstance(body, dict) else body
-            connection.request(method, f"/api/v1/{path}?{urlencode(query)}", data, self.headers)
+            connection.request(method, f"{self.prefix}/{path}?{urlencode(query)}", data, self.headers)
             with connection.getresponse() as response:
                 yield response
 

@@ -1,0 +1,67 @@
+import JSONValues
+import Testing
+import Vocabulary
+
+@testable import SchemaRegistry
+
+struct RegistryLogTests {
+    let registry = TestRegistry()
+
+    @Test func recordsHaveConfluentsFormat() {
+        registry.register("s", "{}", ["schemaType": .string("JSON")])
+        registry("PUT /config", ["compatibility": .string("FULL")])
+        registry("DELETE /subjects/s")
+        #expect(
+            registry.log.map { String(decoding: $0.key + [32] + ($0.value ?? []), as: UTF8.self) } == [
+                #"{"keytype":"SCHEMA","subject":"s","version":1,"magic":1} {"subject":"s","version":1,"id":1,"schemaType":"JSON","schema":"{}","deleted":false}"#,
+                #"{"keytype":"CONFIG","subject":null,"magic":0} {"compatibilityLevel":"FULL"}"#,
+                #"{"keytype":"DELETE_SUBJECT","subject":"s","magic":0} {"subject":"s","version":1}"#,
+            ])
+    }
+
+    @Test func aDeletedSchemaOfAnotherRegistryStaysDeletedAndKeepsItsID() throws {
+        try registry.append(
+            key: #"{"subject": "s", "version": 1, "magic": 1, "keytype": "SCHEMA"}"#,
+            value: #"{"id": 9, "schema": "\"int\""}"#)
+        for flag in [false, true] { #expect(registry("DELETE /subjects/s?permanent=\(flag)") == json("[1]")) }
+        let loaded = try registry.compacted()
+        #expect(loaded.state.schemaCount == 0 && loaded.register("s", #""long""#) == 10)
+    }
+
+    @Test(arguments: 1...20) func compactionChangesNoResponse(seed: Int) throws {
+        var random = SeededGenerator(seed: UInt64(seed))
+        func pick(_ choices: String...) -> String { choices[Int.random(in: choices.indices, using: &random)] }
+        for _ in 0..<80 {
+            let subject = pick("a", "b", ":.x:a")
+            switch pick("add", "add", "delete", "delete", "config") {
+            case "add": registry.register(subject, "\"\(pick("int", "long", "float", "double"))\"")
+            case "delete":
+                registry(
+                    "DELETE /subjects/\(subject)\(pick("", "/versions/1", "/versions/latest"))?permanent=\(pick("true", "false"))"
+                )
+            default:
+                registry("\(pick("PUT", "DELETE")) /config/\(subject)", ["compatibility": .string("NONE")])
+            }
+        }
+        let loaded = try registry.compacted()
+        for line in ["GET /schemas?deleted=true&subjectPrefix=:*:", "GET /config/a", "GET /contexts"] {
+            #expect(loaded(line) == registry(line))
+        }
+        for subject in ["new", ":.x:new"] {
+            #expect(loaded.register(subject, #""null""#) == registry.register(subject, #""null""#))
+        }
+    }
+
+    @Test func theFlatReaderAgreesWithJanssonOnMutatedRecords() {
+        var random = SeededGenerator(seed: 1)
+        let original = Array(#"{"a":"é\"x\\\n","b":10,"c":0,"d":true,"e":false,"f":999999999999999999}"#.utf8)
+        for _ in 0..<5000 {
+            var text = original
+            let at = Int.random(in: text.indices, using: &random)
+            let end = min(text.count, at + [0, 1, 1, 2, 100][Int.random(in: 0..<5, using: &random)])
+            text.replaceSubrange(
+                at..<end, with: (original + [0, 255, 45, 46]).shuffled(using: &random).prefix(at % 3))
+            #expect(FlatJSON.parse(text) == (try? JSON.parse(text)), "\(text)")
+        }
+    }
+}
