@@ -1,4 +1,5 @@
 // librdkafka's side of swift_library.py: librdkafka_peer bench-produce|bench-consume SERVERS TOPIC COUNT BYTES
+// For schema_registry.py, the file that RECORD_FILE names holds every record's value.
 #include <librdkafka/rdkafka.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +21,10 @@ static int produce(rd_kafka_conf_t *conf, const char *name, long count, long siz
     rd_kafka_t *client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, NULL, 0);
     rd_kafka_topic_t *topic = rd_kafka_topic_new(client, name, NULL);
     char *value = malloc(size);
+    FILE *file = getenv("RECORD_FILE") ? fopen(getenv("RECORD_FILE"), "rb") : NULL;
+    if (file && fread(value, size, 1, file) != 1) return 1;
     for (long number = 0; number < count; number++) {
-        memset(value, number, size);
+        if (!file) memset(value, number, size);
         while (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL))
             rd_kafka_poll(client, 1);
     }

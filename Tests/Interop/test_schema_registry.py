@@ -4,6 +4,7 @@ import json
 import socket
 import ssl
 import subprocess
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from confluent_kafka import Producer
@@ -23,7 +24,7 @@ COMPACT = {"cleanup.policy": "compact"}
 def write_as_another_registry(cluster, subject, number, schema):
     key = {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1}
     value = {"subject": subject, "version": 1, "id": number, "schema": schema, "deleted": False}
-    producer = Producer(cluster.client_config({"compression.type": "gzip"}))
+    producer = Producer(cluster.client_config({"compression.type": "gzip", "acks": 1, "enable.idempotence": False, "bootstrap.servers": cluster.servers[0].bootstrap}))
     assert send(producer, "_schemas", [json.dumps(value).encode()], key=json.dumps(key)) == [None]
 
 
@@ -62,7 +63,7 @@ def test_the_topic_is_protected_also_by_brokers_without_the_listener(new_cluster
     cluster.create("_schemas", [[1]], COMPACT)
     assert registry.register("s", '"int"') == 1
     assert "would lose all schemas" in cluster.tool("topic", "delete", "_schemas", code=1)
-    assert "could lose schemas" in cluster.tool("topic", "alter", "_schemas", "--config", "cleanup.policy=delete", "--yes", code=1)
+    assert "could lose schemas" in cluster.tool("topic", "alter", "_schemas", "--config", "cleanup.policy=delete", code=1)
     assert "exactly one partition" in cluster.tool("topic", "alter", "_schemas", "--partitions", 2, code=1)
     eventually(lambda: len(cluster.topics()["_schemas"][0].isrs) == 2, what="a second replica")
     cluster.tool("topic", "delete", "_schemas", "--force")
@@ -90,6 +91,18 @@ def test_another_registry_keeps_working_and_its_schemas_are_used(new_cluster):
     assert registry.get("subjects") == ["ours", "t-value", "theirs"]
     assert logged(server, "ERROR", "the id 43 already belongs to another schema")
     assert metric(server, "broker_registry_ignored_records") == 1
+
+
+def test_an_uncommitted_record_keeps_its_id(new_cluster):
+    cluster = new_cluster(3, {"min.insync.replicas": 2, "offsets.topic.replication.factor": 2, "broker.session.timeout.ms": 30_000})
+    registry = start(cluster)[0]
+    follower = next(server for server in cluster.servers[1:] if server is not cluster.leader())
+    cluster.create("_schemas", [[1, follower.number]], COMPACT)
+    assert registry.register("first", '"int"') == 1
+    follower.pause()
+    write_as_another_registry(cluster, "theirs", 2, '"long"')
+    threading.Timer(1, follower.resume).start()
+    assert registry.register("ours", '"double"') == 3
 
 
 def test_a_mirror_and_a_restore_keep_ids_and_guids(new_cluster, tmp_path):
@@ -131,7 +144,7 @@ def test_tls_logins_acls_and_the_audit_log_are_the_brokers(tmp_path):
         for headers in {}, basic("alice", "wrong"):
             assert Registry(port, headers, context).code("GET", f"schemas/ids/{secret}") == 401
         alice = Registry(port, basic("alice", password("alice")), context)
-        cluster.tool("acl", "add", "--user", "alice", "--operation", "write", "--topic", "/subjects/shop-", "--prefix")
+        cluster.tool("acl", "add", "--user", "alice", "--operation", "write", "--topic", "/subjects/shop-", "--prefixed")
         eventually(lambda: alice.code("POST", "subjects/shop-a/versions", {"schema": '"int"'}) == 200, what="the ACL")
         assert alice.get("subjects") == ["shop-a"]
         assert alice.code("GET", f"schemas/ids/{secret}") == alice.code("DELETE", "subjects/shop-a") == 40301

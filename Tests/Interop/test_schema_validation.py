@@ -14,7 +14,7 @@ from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerialize
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf.api_pb2 import Method
+from google.rpc.error_details_pb2 import RetryInfo
 from kafka import KafkaProducer
 from kafka.errors import InvalidRecordError
 
@@ -53,15 +53,15 @@ def test_serializers_round_trip_through_a_validating_topic(running, kind, in_hea
     cluster.create(topic, config=PAYLOAD)
     ours, theirs = (SchemaRegistryClient({"url": registry.url}) for _ in range(2))
     conf = {"schema.id.serializer": header_schema_id_serializer} if in_header else {}
-    value = {"n": 300}
+    value = {"n": 1 << 50}
     if kind == "avro":
-        write, read = AvroSerializer(ours, avro(n="int"), conf=conf), AvroDeserializer(theirs)
+        write, read = AvroSerializer(ours, avro(n="long"), conf=conf), AvroDeserializer(theirs)
     elif kind == "json":
         write, read = JSONSerializer(ORDER, ours, conf=conf), JSONDeserializer(None, schema_registry_client=theirs)
     else:
         # The second message of a file with imports.
-        value = Method(name="call")
-        write, read = ProtobufSerializer(Method, ours, conf), ProtobufDeserializer(Method, schema_registry_client=theirs)
+        value = RetryInfo(retry_delay={"seconds": 1 << 30})
+        write, read = ProtobufSerializer(RetryInfo, ours, conf), ProtobufDeserializer(RetryInfo, schema_registry_client=theirs)
     context = SerializationContext(topic, MessageField.VALUE, [])
     data = write(value, context)
     assert "does not match schema" in refusal(cluster, topic, data[:-1], headers=context.headers)

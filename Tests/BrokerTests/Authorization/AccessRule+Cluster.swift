@@ -186,6 +186,9 @@ extension AccessRule {
             })
         rules.append(
             .whole([.cluster(.alter)], UpdateFeaturesRequest()))
+        rules.append(.whole([.clusterAction], ReadSchemaLogRequest()))
+        // Its denials are in the body; see RegistryAPITests.
+        rules.append(.whole([], SchemaRegistryRequest()))
         rules.append(
             .whole([.cluster(.describe)], DescribeQuorumRequest()))
         rules.append(
