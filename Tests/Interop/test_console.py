@@ -36,7 +36,7 @@ ASSETS = ROOT / "Sources/Programs/CAssets/console"
 MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
 HOUR_AGO = int(time.time() - 3600) * 1000
 SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "reassignments", "znodes"]
-SECTIONS += ["users", "acls", "quotas"]
+SECTIONS += ["schemas", "users", "acls", "quotas"]
 # The lowest contrast ratio of any text on the page, by WCAG's formula.
 LOWEST_CONTRAST = """() => {
     const channels = colour => colour.match(/[\\d.]+/g).map(Number);

@@ -91,6 +91,9 @@ static const unsigned char pages_record_table_js[] = {
 static const unsigned char pages_records_js[] = {
 #embed "console/pages/records.js"
 };
+static const unsigned char pages_schemas_js[] = {
+#embed "console/pages/schemas.js"
+};
 static const unsigned char pages_security_dialogs_js[] = {
 #embed "console/pages/security-dialogs.js"
 };
@@ -180,6 +183,7 @@ static const nt_asset assets[] = {
     ASSET("pages/overview.js", pages_overview_js),
     ASSET("pages/record-table.js", pages_record_table_js),
     ASSET("pages/records.js", pages_records_js),
+    ASSET("pages/schemas.js", pages_schemas_js),
     ASSET("pages/security-dialogs.js", pages_security_dialogs_js),
     ASSET("pages/security.js", pages_security_js),
     ASSET("pages/topic-dialogs.js", pages_topic_dialogs_js),

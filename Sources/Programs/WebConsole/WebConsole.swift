@@ -5,6 +5,7 @@ package import HTTPServing
 import JSONValues
 import Loops
 import Platform
+import SchemaClient
 package import Server
 import Vocabulary
 
@@ -160,6 +161,10 @@ package final class WebConsole: Sendable {
         case "resetQueue": .json(try QueueReset(call).apply())
         case "listDeadLetters": try reading { .json(try DeadLetterEndpoints(call).list()) }
         case "redriveQueue": try reading { try DeadLetterEndpoints(call).redrive() }
+        case "listSubjects": .json(try SubjectViews(call).list())
+        case "listSchemaVersions": .json(try SubjectViews(call).versions())
+        case "getSchema": .json(try SubjectViews(call).describe())
+        case "diffSchemas": try reading { .json(try SubjectViews(call).diff()) }
         case "listTransactions": .json(try TransactionList(call: call).json())
         case "getZnode": .json(try ZnodeViews(call).describe())
         case "listZnodeChildren": .json(try ZnodeViews(call).children())
@@ -217,6 +222,7 @@ package final class WebConsole: Sendable {
     static func response(to error: any Error) -> HTTPServer.Answer {
         (error as? APIError)?.response ?? (error as? APIAccess.Refusal)?.response
             ?? (error as? ResourceError).map { APIError($0.code, $0.message, about: $0.resource).response }
+            ?? (error as? RegistryFailure).map { APIError($0).response }
             ?? .error(500, "INTERNAL_ERROR", "\(error)")
     }
 }

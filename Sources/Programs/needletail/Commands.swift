@@ -3,6 +3,7 @@ import BenchTool
 import CommandSupport
 import MirrorTool
 import QueueTool
+import SchemaTool
 
 /// The subcommands, grouped as `--help` lists them.
 enum Commands {
@@ -14,7 +15,8 @@ enum Commands {
             name: "Client",
             subcommands: [
                 TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self,
-                QueueCommand.self, TransactionCommand.self, ZnodeCommand.self, ProfileCommand.self,
+                QueueCommand.self, SchemaCommand.self, TransactionCommand.self, ZnodeCommand.self,
+                ProfileCommand.self,
             ]),
         CommandGroup(
             name: "Security",

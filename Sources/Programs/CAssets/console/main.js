@@ -14,6 +14,7 @@ import { entryPage } from "./pages/login.js";
 import { reassignmentsPage, transactionsPage } from "./pages/operations.js";
 import { overviewPage } from "./pages/overview.js";
 import { queuePage, queuesPage } from "./pages/queues.js";
+import { subjectPage, subjectsPage } from "./pages/schemas.js";
 import { aclsPage, quotasPage, usersPage } from "./pages/security.js";
 import { topicPage } from "./pages/topic.js";
 import { topicsPage } from "./pages/topics.js";
@@ -34,6 +35,7 @@ const SECTIONS = [
   { id: "topics", label: "Topics", page: topicsPage, detail: topicPage, isMetrics: true },
   { id: "groups", label: "Consumer groups", page: groupsPage, detail: groupPage, isMetrics: true },
   { id: "queues", label: "Task queues", page: queuesPage, detail: queuePage },
+  { id: "schemas", label: "Schemas", page: subjectsPage, detail: subjectPage },
   { id: "transactions", label: "Transactions", page: transactionsPage },
   { id: "brokers", label: "Brokers", heading: "Cluster", page: brokersPage, detail: brokerPage, isMetrics: true },
   { id: "reassignments", label: "Reassignments", page: reassignmentsPage },

@@ -16,6 +16,10 @@ package final class ConsumeLoop {
     /// Where partitions stop before their end.
     package var limits: [TopicPartition: Offset] = [:]
     private let format: RecordFormat
+    private let decoder: (any RecordDecoder)?
+    /// Printed as they are.
+    package private(set) var undecoded: Int = 0
+    package private(set) var decoderFailure: (any Error)?
     private let countMax: Int
     package private(set) var printed = 0
     package private(set) var output = Output()
@@ -26,10 +30,11 @@ package final class ConsumeLoop {
     private var troubled: Set<TopicPartition> = []
     package private(set) var positions: [TopicPartition: Int64] = [:]
 
-    package init(_ client: ConsumerClient, tls: TLSContext?, topics: [String], format: RecordFormat, countMax: Int?) {
+    package init(_ client: ConsumerClient, tls: TLSContext?, topics: [String], format: RecordFormat, decoder: (any RecordDecoder)?, countMax: Int?) {
         driver = SocketDriver([client], tls: tls)
         self.topics = topics
         self.format = format
+        self.decoder = decoder
         self.countMax = countMax ?? .max
     }
 
@@ -47,7 +52,7 @@ package final class ConsumeLoop {
 
     package var view: ClusterView { driver.machines[0].cluster.view }
 
-    package var isStopped: Bool { driver.isInterrupted || printed >= countMax || output.isClosed }
+    package var isStopped: Bool { driver.isInterrupted || printed >= countMax || output.isClosed || decoderFailure != nil }
     package var isFinished: Bool { driver.machines[0].consumer.isFinished }
 
     /// Prints what is there, and waits for more until `limit`.
@@ -68,6 +73,7 @@ package final class ConsumeLoop {
     }
 
     private static let troubleMs: Int64 = 3000
+    private static let reportedRecordsMax: Int = 20
 
     /// Writes buffered output and collects the remaining failures.
     package func flush() {
@@ -75,10 +81,29 @@ package final class ConsumeLoop {
         failures += driver.with(0) { client, _ in client.takeFailures() }
     }
 
+    /// Nil if the decoder has failed.
+    private func decode(_ record: FetchedChunk.Record, of place: TopicPartition, _ payload: RawSpan) -> DecodedRecord? {
+        guard let decoder else { return DecodedRecord() }
+        do {
+            let decoded = try payload.withUnsafeBytes { try decoder.decode(record.view, of: place.topic, in: $0) }
+            if decoded.failures.isEmpty { return decoded }
+            undecoded += 1
+            for (field, reason) in decoded.failures where undecoded <= Self.reportedRecordsMax {
+                complain("error: \(place) offset \(record.offset.value): cannot decode the \(field): \(reason)")
+            }
+            if undecoded == Self.reportedRecordsMax + 1 { complain("further errors are only counted") }
+            return decoded
+        } catch {
+            decoderFailure = error
+            return nil
+        }
+    }
+
     private func print(_ chunk: FetchedChunk) throws(UnreadableChunk) {
         do throws(RecordError) {
             try chunk.forEachRecord { record, payload in
-                format.write(record, of: chunk.place, payload, &output)
+                guard let decoded = decode(record, of: chunk.place, payload) else { return false }
+                format.write(record, decoded, of: chunk.place, payload, &output)
                 printed += 1
                 printedUpTo[chunk.place] = record.offset.value + 1
                 return printed < countMax && !output.isClosed

@@ -15,18 +15,19 @@ package struct RecordFormat: Sendable {
     package init(form: Form) { self.form = form }
 
     func write(
-        _ record: FetchedChunk.Record, of place: TopicPartition, _ payload: RawSpan, _ out: inout Output
+        _ record: FetchedChunk.Record, _ decoded: DecodedRecord, of place: TopicPartition, _ payload: RawSpan,
+        _ out: inout Output
     ) {
         switch form {
-        case .json: out.append(line: Self.json(record, place, payload))
+        case .json: out.append(line: Self.json(record, place, payload, decoded))
         case .pieces(let pieces):
-            for piece in pieces { write(piece, record, place, payload, &out) }
+            for piece in pieces { write(piece, record, decoded, place, payload, &out) }
         }
     }
 
     private func write(
-        _ piece: Piece, _ record: FetchedChunk.Record, _ place: TopicPartition, _ payload: RawSpan,
-        _ out: inout Output
+        _ piece: Piece, _ record: FetchedChunk.Record, _ decoded: DecodedRecord, _ place: TopicPartition,
+        _ payload: RawSpan, _ out: inout Output
     ) {
         switch piece {
         case .text(let bytes): out.append(verbatim: bytes)
@@ -34,8 +35,8 @@ package struct RecordFormat: Sendable {
         case .partition: out.append(verbatim: String(place.partition).utf8)
         case .offset: out.append(verbatim: String(record.offset.value).utf8)
         case .timestamp: out.append(verbatim: String(record.timestamp.milliseconds).utf8)
-        case .key: append(record.view.key, payload, &out)
-        case .value: append(record.view.value, payload, &out)
+        case .key: append(decoded.key, or: record.view.key, payload, &out)
+        case .value: append(decoded.value, or: record.view.value, payload, &out)
         case .keySize: out.append(verbatim: String(record.view.key?.count ?? -1).utf8)
         case .valueSize: out.append(verbatim: String(record.view.value?.count ?? -1).utf8)
         case .headers:
@@ -48,6 +49,10 @@ package struct RecordFormat: Sendable {
                 separator = ","
             }
         }
+    }
+
+    private func append(_ field: DecodedRecord.Field, or range: Range<Int>?, _ payload: RawSpan, _ out: inout Output) {
+        if case .text(let text) = field { out.append(payload: text.utf8) } else { append(range, payload, &out) }
     }
 
     private func append(_ range: Range<Int>?, _ payload: RawSpan, _ out: inout Output) {
@@ -71,15 +76,23 @@ package struct RecordFormat: Sendable {
         payload.extracting(range).withUnsafeBytes { Array($0) }
     }
 
+    private static func member(_ name: String, _ field: DecodedRecord.Field, or range: Range<Int>?, _ payload: RawSpan) -> (String, JSON) {
+        if case .text(let text) = field { return (name, .string(text)) }
+        return JSON.field(name, range.map { bytes($0, payload)[...] })
+    }
+
     /// Keys and values that are no UTF-8 come as `keyBase64` and `valueBase64`.
-    package static func json(_ record: FetchedChunk.Record, _ place: TopicPartition, _ payload: RawSpan) -> JSON {
+    package static func json(
+        _ record: FetchedChunk.Record, _ place: TopicPartition, _ payload: RawSpan, _ decoded: DecodedRecord = DecodedRecord()
+    ) -> JSON {
         var pairs: [(String, JSON)] = [
             ("topic", .string(place.topic)), ("partition", .int(Int64(place.partition))),
             ("offset", .int(record.offset.value)), ("timestamp", .int(record.timestamp.milliseconds)),
             ("timestampType", .string(record.timestampType == .createTime ? "CreateTime" : "LogAppendTime")),
         ]
-        pairs.append(JSON.field("key", record.view.key.map { bytes($0, payload)[...] }))
-        pairs.append(JSON.field("value", record.view.value.map { bytes($0, payload)[...] }))
+        pairs.append(member("key", decoded.key, or: record.view.key, payload))
+        pairs.append(member("value", decoded.value, or: record.view.value, payload))
+        for (field, reason) in decoded.failures { pairs.append((field + "Error", .string(reason))) }
         pairs.append(
             (
                 "headers",

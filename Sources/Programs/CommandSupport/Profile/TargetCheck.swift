@@ -21,6 +21,9 @@ package enum Impact: Comparable {
             self =
                 request.validateOnly
                 ? .readOnly : request.originalIsGone || request.resetsBucket ? .destructive : .change
+        case let request as SchemaRegistryRequest:
+            let isQuery = request.method == "GET" || request.path.first == "compatibility"
+            self = request.method == "DELETE" ? .destructive : isQuery ? .readOnly : .change
         case let request as CreateTopicsRequest: self = request.validateOnly ? .readOnly : .change
         case let request as IncrementalAlterConfigsRequest:
             let words = request.resources.flatMap(\.configs).flatMap { $0.name.split(separator: ".") }

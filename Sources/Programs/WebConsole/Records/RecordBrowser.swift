@@ -45,7 +45,8 @@ struct RecordBrowser {
         if call.integer("offset") != nil, call.integer("timestamp") != nil {
             throw APIError.invalid("Give either offset or timestamp.")
         }
-        (source, format) = (try RecordSource(call, topic: topic), RecordJSON(call, deadLetters: deadLetters))
+        source = try RecordSource(call, topic: topic)
+        format = RecordJSON(call, topic: source.name, deadLetters: deadLetters)
         (isBackwards, limit) = (call.text("order") == "newest", Int(call.integer("limit") ?? 100))
         try source.requireReadPermission()
         let (starts, ends) = (
@@ -113,6 +114,7 @@ struct RecordBrowser {
             "next": isAtEnd ? .null : .string(source.cursor(of: positions, hint: window)),
             "stoppedBy": .string(isAtEnd ? "end" : items.count == limit ? "limit" : "budget"),
             "scannedRecords": .of(scanned.records),
+            "undecodedRecords": .of(format.decoding?.failedRecords ?? 0),
             "scannedBytes": .of(scanned.bytes), "unavailablePartitions": .of(unavailable.keys.sorted()),
         ]
     }
@@ -180,12 +182,13 @@ struct RecordBrowser {
         var (matches, kept, records, bytes) = (ArraySlice<Match>(), 0, 0, 0)
         let next = try RecordSource.walk(chunk) { record, payload in
             guard matches.count < countMax, kept < bytesMax, bytes < Self.scanBytesMax else { return false }
+            // The time to decode a record is not proportional to its size.
+            if format.decoding != nil, records > 0, SystemClock.instant() >= deadline { return false }
             records += 1
             bytes +=
                 8 + (record.view.key?.count ?? 0) + (record.view.value?.count ?? 0)
                 + record.view.headers.count
-            guard format.matches(record.view, payload) else { return true }
-            let (json, size) = format.json(of: record, in: chunk.place, payload)
+            guard let (json, size) = format.match(record, in: chunk.place, payload) else { return true }
             matches.append(
                 Match(
                     offset: record.offset.value, timestamp: record.timestamp.milliseconds, json: json,

@@ -13,18 +13,28 @@ struct RecordJSON {
     private let search: TextSearch?
     private let fieldBytesMax: Int
     private let deadLetters: DeadLetterJSON?
+    let decoding: RecordDecoding?
 
-    init(_ call: APICall, deadLetters: DeadLetterJSON? = nil) {
+    init(_ call: APICall, topic: String, deadLetters: DeadLetterJSON? = nil) {
         self.deadLetters = deadLetters
+        decoding = call.parameters["decode"]?.isTrue == true ? RecordDecoding(call, topic: topic) : nil
         (search, fieldBytesMax) = (
             call.text("search").map(TextSearch.init), Int(call.integer("maxFieldBytes") ?? .max)
         )
     }
 
-    func matches(_ record: RecordView, _ payload: RawSpan) -> Bool {
-        if deadLetters?.matches(record, payload) == false { return false }
-        guard let search else { return true }
-        return payload.withUnsafeBytes { bytes in
+    /// - Returns: the record, and about how much memory it takes. Nil if the filters exclude it.
+    func match(_ record: FetchedChunk.Record, in place: TopicPartition, _ payload: RawSpan) -> (
+        json: JSON, bytes: Int
+    )? {
+        if deadLetters?.matches(record.view, payload) == false { return nil }
+        let decoded = payload.withUnsafeBytes { decoding?.fields(of: record.view, in: $0) }
+        if let search, decoded?.matches(search) != true, !matches(search, record.view, payload) { return nil }
+        return json(of: record, decoded, in: place, payload)
+    }
+
+    private func matches(_ search: TextSearch, _ record: RecordView, _ payload: RawSpan) -> Bool {
+        payload.withUnsafeBytes { bytes in
             let holds = { (range: Range<Int>?) in
                 range.map { search.isFound(in: UnsafeRawBufferPointer(rebasing: bytes[$0])) } ?? false
             }
@@ -39,19 +49,21 @@ struct RecordJSON {
         }
     }
 
-    /// - Returns: the record, and about how much memory it takes.
-    func json(of record: FetchedChunk.Record, in place: TopicPartition, _ payload: RawSpan) -> (
+    private func json(
+        of record: FetchedChunk.Record, _ decoded: RecordDecoding.Fields?, in place: TopicPartition,
+        _ payload: RawSpan
+    ) -> (
         json: JSON, bytes: Int
     ) {
         var (isTruncated, total) = (false, 200)
         func copy(_ range: Range<Int>?) -> ArraySlice<UInt8>? {
             guard let range else { return nil }
-            let fieldBytesMax = min(
-                fieldBytesMax, payload.extracting(range).withUnsafeBytes(Self.countThatFits))
-            var bytes = payload.extracting(range).withUnsafeBytes {
-                ArraySlice($0.prefix(min(range.count - 1, fieldBytesMax) + 1))
-            }
-            if range.count > fieldBytesMax {
+            return payload.extracting(range).withUnsafeBytes { shorten($0) }
+        }
+        func shorten(_ field: UnsafeRawBufferPointer) -> ArraySlice<UInt8> {
+            let fieldBytesMax = min(fieldBytesMax, Self.countThatFits(field))
+            var bytes = ArraySlice(field.prefix(fieldBytesMax + 1))
+            if field.count > fieldBytesMax {
                 isTruncated = true
                 // Between two characters, so that text stays text.
                 let end = (max(0, fieldBytesMax - 3)...fieldBytesMax).last { !UTF8.isContinuation(bytes[$0]) }
@@ -70,7 +82,12 @@ struct RecordJSON {
         for range in ranges {
             headers.append(.header(name: copy(range.name) ?? [], value: copy(range.value)))
         }
-        let fields = [JSON.field("key", copy(record.view.key)), JSON.field("value", copy(record.view.value))]
+        var fields = [JSON.field("key", copy(record.view.key)), JSON.field("value", copy(record.view.value))]
+        if let decoded {
+            fields += decoded.members {
+                String(decoding: Array($0.utf8).withUnsafeBytes(shorten), as: UTF8.self)
+            }
+        }
         let head: JSON = [
             "topic": .string(place.topic), "partition": .of(place.partition),
             "offset": .int(record.offset.value),

@@ -17,11 +17,14 @@ struct RecordProducer {
     let call: APICall
 
     func produce() throws -> HTTPServer.Answer {
-        guard call.body["records"] == nil || call.body.members.count == 1 else {
+        let common = ["records", "keySchema", "valueSchema"]
+        guard call.body["records"] == nil || call.body.members.allSatisfy({ common.contains($0.0) }) else {
             throw APIError.invalid(
                 "The body has both records and the fields of one record. Send one or the other.")
         }
         let topic = try PartitionQueries(call).topic()
+        var keys = try RecordEncoding(call, isKey: true)
+        var values = try RecordEncoding(call, isKey: false)
         let nowMs = call.now.milliseconds
         let anyPartition = (topic.partitions.filter { $0.leaderId >= 0 }.randomElement()?.partitionIndex) ?? 0
         var batches: [Int32: BatchBuilder] = [:]
@@ -32,14 +35,15 @@ struct RecordProducer {
             guard record["value"] != nil || record["valueBase64"] != nil else {
                 throw APIError.invalid("\(place) has no value. Write \"value\": null for a tombstone.")
             }
-            let key = try Self.bytes("key", of: record, at: place)
+            let key = try keys.encode(Self.bytes("key", of: record, at: place), at: place)
             let chosen = try record["partition"]?.integer.map { try topic.place($0).partition }
             let index =
                 chosen ?? key.map { partition(ofKey: $0, count: topic.partitions.count) } ?? anyPartition
             let timestamp = record["timestamp"]?.integer ?? nowMs
-            let (value, headers) = (
-                try Self.bytes("value", of: record, at: place), try Self.headers(of: record, at: place)
-            )
+            let value = try values.encode(Self.bytes("value", of: record, at: place), at: place)
+            let headers = try Self.headers(of: record, at: place).filter { name, _ in
+                !keys.replaces(header: name) && !values.replaces(header: name)
+            }
             entries.append((index, Int64(batches[index]?.recordCount ?? 0), timestamp))
             batches[index, default: BatchBuilder()].append(
                 timestamp: timestamp, key: key, value: value, headers: headers)

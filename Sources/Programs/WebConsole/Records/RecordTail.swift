@@ -26,7 +26,8 @@ struct RecordTail {
     private var unavailable: Set<Int32> = []
 
     init(_ call: APICall) throws {
-        (self.call, format, source) = (call, RecordJSON(call), try RecordSource(call))
+        (self.call, source) = (call, try RecordSource(call))
+        format = RecordJSON(call, topic: source.name)
         try source.requireReadPermission()
         let isFromStart = call.text("from") == "earliest"
         fallback = isFromStart ? PartitionQueries.earliest : call.now.milliseconds
@@ -126,11 +127,15 @@ struct RecordTail {
         if fetched.isThrottled { unreached.formIntersection(unavailable) }
         for (partition, chunk) in fetched.chunks.sorted(by: { $0.key < $1.key }) {
             var isOpen = true
-            let format = format
+            let (format, deadline) = (format, SystemClock.instant().adding(milliseconds: Self.checkMs))
+            var isLate = false
             let next = try RecordSource.walk(chunk) { record, payload in
-                guard format.matches(record.view, payload) else { return true }
+                // Slow decoding must not keep the tail from noticing that its client has gone.
+                if isLate { return false }
+                isLate = format.decoding != nil && SystemClock.instant() >= deadline
+                guard let match = format.match(record, in: chunk.place, payload) else { return true }
                 positions[partition] = record.offset.value + 1
-                append(nil, format.json(of: record, in: chunk.place, payload).json)
+                append(nil, match.json)
                 if events.count >= Self.pieceBytesMax { isOpen = flush(to: stream) }
                 return isOpen
             }

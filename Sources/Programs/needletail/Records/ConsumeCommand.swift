@@ -3,6 +3,7 @@ import ArgumentParser
 import Client
 import ClientRuntime
 import CommandSupport
+import SchemaTool
 import Vocabulary
 
 /// `needletail consume`: records to standard output.
@@ -23,12 +24,16 @@ struct ConsumeCommand: ParsableCommand {
             partition, %o offset, %k key, %v value, %T timestamp in ms, %h headers, %K key size and %V value \
             size (-1 for null), %%, \\n, \\t and \\0.
 
+            With --decode, a key or value that cannot be decoded is printed unchanged and reported on standard \
+            error, and the command exits with 1.
+
             On a terminal, control characters other than newline and tab are escaped. A pipe or a file gets the exact bytes.
 
             Examples:
               needletail consume orders
               needletail consume orders --from end --follow
               needletail consume orders payments --from ago:2h --until ago:1h
+              needletail consume orders --decode value
               needletail consume tasks --group workers --follow
               needletail consume orders --partition 0 --from 1000 --count 10 --format json
               needletail consume orders --timestamp 1767225600000 --format '%p/%o %k: %v\\n'
@@ -56,6 +61,7 @@ struct ConsumeCommand: ParsableCommand {
     @Option(name: .shortAndLong, help: "Stop after this many records.") var count: Int?
     @Option(name: .shortAndLong, help: ArgumentHelp("Output format or template.", valueName: "format"))
     var format: RecordFormat = .valueOnly
+    @OptionGroup(title: "Schema options") var decoding: DecodingOptions
     @Flag(help: "Include records of open and aborted transactions (read_uncommitted).") var uncommitted = false
     @Flag(name: .shortAndLong, help: "Print the record count to standard error.") var verbose = false
 
@@ -95,9 +101,10 @@ struct ConsumeCommand: ParsableCommand {
         var cluster = try connection.settings(clientID: "needletail-consume")
         // Nothing else reveals added partitions.
         if follow { cluster.metadataAgeMaxMs = 2000 }
+        let decoder = try decoding.decoder(of: topics, connection, follows: follow)
         let loop = ConsumeLoop(
             ConsumerClient(cluster: cluster, consumer: settings), tls: try connection.config.load().kafkaTLS,
-            topics: Set(topics).sorted(), format: format, countMax: count)
+            topics: Set(topics).sorted(), format: format, decoder: decoder, countMax: count)
         let places = try loop.topics.flatMap { try loop.places(partition, of: $0) }
         if case .offset(let offset) = until, offset >= 1_000_000_000_000 { complain("warning: --until \(offset) means an offset; for a time, use time:\(offset)") }
         if let until {
@@ -112,6 +119,7 @@ struct ConsumeCommand: ParsableCommand {
             try DirectConsumption(loop, partitions: partition, from: start, follows: follow).run(places)
         }
         if verbose { complain("\(loop.printed) records from \(loop.topics.joined(separator: ", "))") }
+        try loop.reportDecoding()
     }
 
     private var start: ReadStart {

@@ -71,6 +71,12 @@ extension ConsumeLoop {
         if !failures.isEmpty { throw ExitCode.failure }
     }
 
+    /// Comes last, so that a group has committed the records that were printed.
+    func reportDecoding() throws {
+        if let decoderFailure { throw decoderFailure }
+        if undecoded > 0 { throw Failure.failed("\(count(undecoded, "record")) could not be decoded") }
+    }
+
     private func explain(_ error: ClientError, in topic: String) -> String {
         if case .broker(.offsetOutOfRange, _) = error {
             return

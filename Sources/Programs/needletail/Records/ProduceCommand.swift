@@ -3,6 +3,7 @@ import Client
 import ClientRuntime
 import CommandSupport
 import Records
+import SchemaTool
 import Vocabulary
 
 /// `needletail produce`: lines of standard input become records.
@@ -25,12 +26,14 @@ struct ProduceCommand: ParsableCommand {
               echo 'hello' | needletail produce greetings
               needletail produce orders --key-separator : --compression zstd < orders.txt
               needletail produce orders --header source=import --partition 0 < lines.txt
+              needletail produce orders --value-subject orders-value < orders.jsonl
               needletail consume orders --format json | needletail produce orders-copy --format json
             """)
 
     @Argument(help: "The topic.") var topic: String
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var input: ProduceInputOptions
+    @OptionGroup(title: "Schema options") var encoding: EncodingOptions
     @Option(
         name: [.customShort("H"), .long],
         help: ArgumentHelp("Add a header to every record. May be repeated.", valueName: "name=value"))
@@ -51,6 +54,9 @@ struct ProduceCommand: ParsableCommand {
 
     func validate() throws {
         if batchBytes < 100 { throw ValidationError("--batch-bytes must be at least 100.") }
+        if encoding.encodesKeys, input.format == .text, input.keySeparator == nil {
+            throw ValidationError("A schema for keys requires --key-separator or --format json.")
+        }
         if lingerMs < 0 { throw ValidationError("--linger-ms must not be negative.") }
     }
 
@@ -67,9 +73,10 @@ struct ProduceCommand: ParsableCommand {
         var cluster = try connection.settings(clientID: "needletail-produce")
         cluster.allowsTopicCreation = true
         try connection.target().allow(.change)
-        let timestamps = input.format == .json ? TimestampWatch(input.parser) : nil
+        let parser = try encoding.wrap(input.parser, topic: topic, connection)
+        let timestamps = input.format == .json ? TimestampWatch(parser) : nil
         let records = RecordInput(
-            lines: input.lines, parser: timestamps ?? input.parser,
+            lines: input.lines, parser: timestamps ?? parser,
             headers: header.map { .init(key: $0.name, value: Array($0.value.utf8)) }, partition: partition)
         let loop = ProduceLoop(
             ProducerClient(cluster: cluster, producer: settings), tls: try connection.config.load().kafkaTLS,

@@ -1,7 +1,10 @@
 // @ts-check
 // Keys, values and znode data. The API sends UTF-8 as text, and other bytes as Base64.
 
-/** @typedef {{text: string | null, base64: string | null}} Field Both are null for a null field. */
+/**
+ * @typedef {{text: string | null, base64: string | null, decoded?: string, isInteger?: boolean}} Field
+ * The first two are null for a null field. `decoded` is JSON text.
+ */
 
 const BYTES_PER_LINE = 16;
 
@@ -11,7 +14,9 @@ const BYTES_PER_LINE = 16;
  * @returns {Field}
  */
 export function fieldOf(source, name) {
-  return { text: source[name] ?? null, base64: source[`${name}Base64`] ?? null };
+  const integer = source[`${name}Integer`];
+  const decoded = source[`${name}Json`] ?? integer;
+  return { text: source[name] ?? null, base64: source[`${name}Base64`] ?? null, decoded, isInteger: integer !== undefined };
 }
 
 /**

@@ -48,7 +48,7 @@ function noLetters({ stoppedBy }) {
  * @returns {import("../lib/dom.js").Content}
  */
 export function deadLetterList(id) {
-  const params = { limit: PAGE_SIZE, maxFieldBytes: MAX_FIELD_BYTES, cursor: param("cursor") };
+  const params = { limit: PAGE_SIZE, maxFieldBytes: MAX_FIELD_BYTES, decode: true, cursor: param("cursor") };
   const resource = load(queueUrl(id, "/dead-letters"), { params, intervalMs: 0 });
   const trail = keep(`letter-trail:${id}`, () => new Map());
   const refresh = button("Refresh", () => resource.reload(), { icon: "refresh", kind: "small" });

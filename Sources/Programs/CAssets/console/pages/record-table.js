@@ -11,7 +11,8 @@ import { icon } from "../ui/icons.js";
 import { payload, preview } from "../ui/payload.js";
 import { emptyState, placeholder } from "../ui/states.js";
 import { table, tableCells, tableHead } from "../ui/table.js";
-import { facts } from "../ui/widgets.js";
+import { badge, facts, notice } from "../ui/widgets.js";
+import { schemaLink } from "./schemas.js";
 
 const MAX_HEADERS = 200;
 const MAX_HEADER_LENGTH = 4096;
@@ -21,7 +22,7 @@ const COLUMNS = [
   ["Partition", (record) => record.partition, "number record-partition"],
   ["Offset", (record) => record.offset, "number record-offset"],
   ["Key", (record) => preview(fieldOf(record, "key")), "clipped record-key"],
-  ["Value", (record) => preview(fieldOf(record, "value")), "clipped"],
+  ["Value", (record) => [record.valueError && [badge("Not decoded", "warning"), " "], preview(fieldOf(record, "value"))], "clipped"],
   ["Size", (record) => bytes(record.valueSize), "number record-size"],
 ];
 
@@ -47,12 +48,21 @@ function headerList(headers) {
     headers.length > MAX_HEADERS && h("p.hint", null, `The first ${MAX_HEADERS} are shown.`));
 }
 
+function recordField(id, label, record) {
+  const name = label.toLowerCase();
+  const [schema, error] = [record[`${name}Schema`], record[`${name}Error`]];
+  return h("div.stack", null,
+    payload(`${id}-${name}`, label, fieldOf(record, name), record[`${name}Size`]),
+    schema && facts([[`${label} schema`, schemaLink(schema)]]),
+    error && notice("warning", `The ${name} cannot be decoded. ${error}`));
+}
+
 function details(topic, listed) {
   const { partition, offset } = listed;
   let record = listed;
   if (listed.truncated) {
     // The list has already applied the isolation level.
-    const params = { partition, offset, limit: 1, isolation: "read_uncommitted" };
+    const params = { partition, offset, limit: 1, isolation: "read_uncommitted", decode: true };
     const whole = load(topicUrl(topic, "/records"), { params, intervalMs: 0, owner: idOf(listed) });
     if (!whole.data) return placeholder(whole);
     record = whole.data.items[0];
@@ -63,9 +73,9 @@ function details(topic, listed) {
   const id = `${topic}-${idOf(record)}`;
   const link = href(["topics", topic, "records"], { partition, offset, isolation: param("isolation"), open: idOf(record) });
   return h("div.record", null,
-    payload(`${id}-value`, "Value", fieldOf(record, "value"), record.valueSize),
+    recordField(id, "Value", record),
     h("div.stack", null,
-      payload(`${id}-key`, "Key", fieldOf(record, "key"), record.keySize),
+      recordField(id, "Key", record),
       headerList(record.headers),
       facts([[record.timestampType, record.timestamp], ["Link", h("a", { href: link }, "This record")]])));
 }

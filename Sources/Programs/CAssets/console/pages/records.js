@@ -144,6 +144,8 @@ function storedRecords(topic, filters, resource) {
   const trail = keep(`record-trail:${topic.name}:${JSON.stringify(filters)}`, () => new Map());
   return whenLoaded(resource, (page) => [
     unavailableNotice(page.unavailablePartitions),
+    filters.search && page.undecodedRecords > 0
+      && notice("warning", `${plural(page.undecodedRecords, "record")} could not be decoded, so the search may have missed matches.`),
     page.items.length ? recordTable(topic.name, page.items) : noRecords(topic, page, filters),
     pageFooter(page, trail, resource.isLoading),
   ]);
@@ -176,7 +178,7 @@ function liveRecords(topic, tail) {
 export function recordBrowser(topic) {
   const filters = currentFilters(topic);
   const { start, partition, search, isolation, offset, timestamp } = filters;
-  const common = { partition, search, isolation, maxFieldBytes: MAX_FIELD_BYTES };
+  const common = { partition, search, isolation, maxFieldBytes: MAX_FIELD_BYTES, decode: true };
   const frame = (...content) => h("section.card", { "aria-label": "Records" }, content);
 
   if (param("live")) {

@@ -62,6 +62,7 @@ export function deleteUserDialog(user) {
 
 const OPERATIONS = {
   TOPIC: ["READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "ALL"],
+  SUBJECT: ["DESCRIBE", "WRITE", "DELETE", "ALTER_CONFIGS", "ALL"],
   GROUP: ["READ", "DELETE", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "ALL"],
   CLUSTER: ["DESCRIBE", "CREATE", "ALTER", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "ALL"],
   TRANSACTIONAL_ID: ["WRITE", "DESCRIBE", "TWO_PHASE_COMMIT", "ALL"],
@@ -80,6 +81,12 @@ export const ACL_COLUMNS = [
   ["Host", (acl) => h("span.mono", null, name(acl.host))],
 ];
 
+/** Kafka has no resource type for subjects, so each is a topic resource under a prefix. */
+function subjectResource({ resourceName, patternType }) {
+  const isWildcard = resourceName === "*" && patternType === "LITERAL";
+  return { resourceType: "TOPIC", resourceName: `/subjects/${isWildcard ? "" : resourceName}`, patternType: isWildcard ? "PREFIXED" : patternType };
+}
+
 function lockoutWarning({ principal, resourceType, operation }) {
   return resourceType === "CLUSTER" && ["ALTER", "DESCRIBE", "ALL"].includes(operation)
     && ["User:*", session.info?.principal].includes(principal)
@@ -93,7 +100,8 @@ export function addAclDialog() {
   }));
   const isCluster = form.resourceType === "CLUSTER";
   const submit = async () => {
-    await request("POST", "acls", { body: { ...form, ...(isCluster && { resourceName: "kafka-cluster", patternType: "LITERAL" }) } });
+    const subject = form.resourceType === "SUBJECT" && subjectResource(form);
+    await request("POST", "acls", { body: { ...form, ...subject, ...(isCluster && { resourceName: "kafka-cluster", patternType: "LITERAL" }) } });
     return "Added the ACL.";
   };
   const choice = (property, values, props) => select(form, property, values.map((value) => [value, words(value)]), props);

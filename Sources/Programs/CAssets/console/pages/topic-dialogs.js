@@ -16,7 +16,7 @@ import { notice } from "../ui/widgets.js";
 
 const DELETING_PROPERTIES = ["retention.ms", "retention.bytes", "cleanup.policy"];
 /** @type {[string, string][]} */
-const ENCODINGS = [["text", "Text"], ["base64", "Base64"], ["null", "Null"]];
+const ENCODINGS = [["text", "Text"], ["base64", "Base64"], ["schema", "Schema"], ["null", "Null"]];
 
 /** @returns {{name: string, value: string}[]} */
 const noPairs = () => [];
@@ -105,7 +105,21 @@ export function deleteTopicDialog({ name, records }) {
     field("Type the topic's name to confirm", input(form, "name")));
 }
 
-function encoded(name, text, encoding) {
+const defaultSchema = () => ({ subject: "", version: "", message: "" });
+
+function schemaFields(label, schema, topic) {
+  const name = label.toLowerCase();
+  return h("div.fields", { key: name },
+    field(`${label} subject`, input(schema, "subject", { placeholder: `${topic}-${name}` }), `Write the ${name} as JSON.`),
+    field(`${label} version`, integerInput(schema, "version", { min: 1, max: MAX_INT32, placeholder: "Latest" })),
+    field(`${label} message type`, input(schema, "message", { placeholder: "The first" }), "Only for Protobuf."));
+}
+
+function encoded(name, text, encoding, { subject, version, message }) {
+  if (encoding === "schema") {
+    const schema = { subject: subject || undefined, version: Number(version) || undefined, message: message || undefined };
+    return { [name]: text, [`${name}Schema`]: schema };
+  }
   if (encoding === "base64") return { [`${name}Base64`]: text.replace(/\s/g, "") };
   return { [name]: encoding === "null" ? null : text };
 }
@@ -117,11 +131,12 @@ function encoded(name, text, encoding) {
 export function produceDialog(topic) {
   const form = keep("produce", () => ({
     key: "", keyEncoding: "text", value: "", valueEncoding: "text", partition: "", headers: noPairs(),
+    keySchema: defaultSchema(), valueSchema: defaultSchema(),
   }));
   const submit = async () => {
     const body = {
-      ...encoded("key", form.key, form.key === "" ? "null" : form.keyEncoding),
-      ...encoded("value", form.value, form.valueEncoding),
+      ...encoded("key", form.key, form.key === "" ? "null" : form.keyEncoding, form.keySchema),
+      ...encoded("value", form.value, form.valueEncoding, form.valueSchema),
       headers: form.headers,
       partition: optionalNumber(form.partition),
     };
@@ -133,12 +148,14 @@ export function produceDialog(topic) {
   return dialog({ title: "Produce record", confirm: "Produce", submit, isWide: true },
     h("div.fields.uneven", null,
       field("Key", input(form, "key", { class: "mono", placeholder: "null" })),
-      field("Key format", select(form, "keyEncoding", ENCODINGS.slice(0, 2)))),
+      field("Key format", select(form, "keyEncoding", ENCODINGS.slice(0, -1)))),
+    form.keyEncoding === "schema" && schemaFields("Key", form.keySchema, topic.name),
     h("div.fields.uneven", null,
       field("Value", textArea(form, "value", { rows: 7, disabled: isTombstone }),
         isTombstone && "A null value is a tombstone: in a compacted topic it deletes the key."),
       h("div.stack", null,
         field("Value format", select(form, "valueEncoding", ENCODINGS)),
         field("Partition", integerInput(form, "partition", { max: topic.partitions - 1, placeholder: "By key" })))),
+    form.valueEncoding === "schema" && schemaFields("Value", form.valueSchema, topic.name),
     pairEditor("Header", form.headers, "Name"));
 }

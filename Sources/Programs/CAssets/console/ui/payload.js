@@ -25,7 +25,9 @@ const PREVIEW_BYTES = 48;
  * @param {Field} field
  * @returns {VNode} The start of the field, for one line of a table.
  */
-export function preview({ text, base64 }) {
+export function preview({ text, base64, decoded, isInteger }) {
+  if (isInteger) return h("span.mono", null, h("span.escape", null, "int"), " ", decoded);
+  if (decoded) return preview({ text: decoded, base64: null });
   if (base64 !== null) {
     const start = toBytes({ text, base64: base64.slice(0, (PREVIEW_BYTES / 3) * 4) });
     return h("span.mono", null, h("span.escape", null, "hex"), " ", toHex(start));
@@ -49,7 +51,7 @@ function formatted(field, mode, limit) {
     const all = toBytes(field);
     return { content: hexDump(all.subarray(0, limit)), isPartial: all.length > limit };
   }
-  const text = toText(field);
+  const text = (mode === "json" && field.decoded) || toText(field);
   const shown = text.slice(0, limit);
   return { content: mode === "json" ? colouredJson(shown) : shown, isPartial: text.length > limit };
 }
@@ -61,9 +63,10 @@ function download(field, filename) {
   URL.revokeObjectURL(link.href);
 }
 
-function copy(field) {
-  navigator.clipboard.writeText(field.text ?? field.base64).then(
-    () => toast(field.text === null ? "Copied as Base64." : "Copied."),
+function copy(field, mode) {
+  const text = (mode === "json" && field.decoded) || field.text;
+  navigator.clipboard.writeText(text ?? field.base64).then(
+    () => toast(text === null ? "Copied as Base64." : "Copied."),
     () => toast("The browser denied access to the clipboard. Select the text, or download it.", "danger"),
   );
 }
@@ -77,17 +80,17 @@ function copy(field) {
  */
 export function payload(id, label, field, size) {
   const title = h("h3", null, label);
-  if (!field.text && field.base64 === null) {
+  if (!field.text && !field.decoded && field.base64 === null) {
     return h("section.payload", { "aria-label": label }, h("div.row", null, title, preview(field)));
   }
   const state = keep(`payload:${id}`, () => /** @type {any} */ ({ choice: "", limit: FIRST_LIMIT }));
-  if (state.text !== field.text || state.base64 !== field.base64) {
+  if (state.text !== field.text || state.base64 !== field.base64 || state.decoded !== field.decoded) {
     Object.assign(state, field, { isJson: field.text !== null && isJson(field.text), block: null });
   }
   /** @type {[string, string][]} */
   const modes = [["text", "Text"], ["hex", "Hex"]];
-  if (state.isJson) modes.unshift(["json", "JSON"]);
-  const mode = modes.find(([value]) => value === state.choice)?.[0] ?? (field.text === null ? "hex" : modes[0][0]);
+  if (state.isJson || field.decoded) modes.unshift(["json", field.isInteger ? "Integer" : "JSON"]);
+  const mode = modes.find(([value]) => value === state.choice)?.[0] ?? (field.text === null && !field.decoded ? "hex" : modes[0][0]);
   if (!state.block) {
     const { content, isPartial } = formatted(field, mode, state.limit);
     Object.assign(state, { isPartial, block: h("pre", { class: mode, tabindex: 0 }, content) });
@@ -99,7 +102,7 @@ export function payload(id, label, field, size) {
       title,
       h("span.muted.grow", null, bytes(size)),
       segmented(`${label} format`, modes, mode, (choice) => change(state, { choice, block: null })),
-      navigator.clipboard && button(`Copy ${label.toLowerCase()}`, () => copy(field), { ...tool, icon: "copy" }),
+      navigator.clipboard && button(`Copy ${label.toLowerCase()}`, () => copy(field, mode), { ...tool, icon: "copy" }),
       button(`Download ${label.toLowerCase()}`, () => download(field, `${id}.bin`), { ...tool, icon: "download" })),
     state.block,
     state.isPartial && h("div.row", null,

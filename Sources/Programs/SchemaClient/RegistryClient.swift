@@ -1,0 +1,152 @@
+package import Admin
+import Client
+package import JSONValues
+import Messages
+package import SchemaModel
+package import Schemas
+import Vocabulary
+
+/// An error response of the registry.
+package struct RegistryFailure: Error, CustomStringConvertible {
+    package let status: Int
+    /// The REST API's `error_code`.
+    package let code: Int
+    package let description: String
+
+    package var isOff: Bool { status == 501 }
+    package var isTemporary: Bool { status >= 500 && !isOff }
+
+    static func invalid(_ reason: String) -> Self {
+        Self(status: 422, code: 42201, description: "Invalid schema: \(reason)")
+    }
+}
+
+/// Sends requests of the registry's REST API over the Kafka protocol.
+package struct RegistryClient {
+    private let connection: any AdminConnection
+
+    package init(_ connection: any AdminConnection) { self.connection = connection }
+
+    /// A DELETE is not retried, since a second one could delete another version.
+    /// - Throws: `RegistryFailure`, or an error of the connection.
+    @discardableResult
+    package func send(
+        _ method: String, _ path: [String], _ query: KeyValuePairs<String, String> = [:], body: JSON? = nil
+    ) throws -> JSON {
+        var request = SchemaRegistryRequest()
+        (request.method, request.path, request.body) = (method, path, body.map(JSON.encode) ?? [])
+        request.parameters = query.map { name, value in
+            var parameter = SchemaRegistryRequest.Parameter()
+            (parameter.name, parameter.value) = (name, value)
+            return parameter
+        }
+        return try method == "DELETE"
+            ? sendToServingBroker(request) : connection.retrying { try sendToServingBroker(request) }
+    }
+
+    /// Until the first schema is registered, only the brokers with a listener serve the registry.
+    private func sendToServingBroker(_ request: SchemaRegistryRequest) throws -> JSON {
+        var failure: any Error
+        do { return try send(request, to: .any) } catch let error as RegistryFailure where error.isOff {
+            failure = error
+        }
+        for broker in connection.runningBrokers {
+            do { return try send(request, to: .broker(broker)) } catch let error as RegistryFailure
+                where error.isOff
+            {
+                continue
+            } catch let error as ClientError where request.method != "DELETE" {
+                failure = error
+            }
+        }
+        throw failure
+    }
+
+    private func send(_ request: SchemaRegistryRequest, to target: Cluster.Target) throws -> JSON {
+        let result = try connection.exchange([(MessageCall(request), target)], withinMs: nil)[0]
+        if case .failure(.unsupported) = result {
+            throw RegistryFailure(
+                status: 501, code: 501,
+                description:
+                    "The broker has no built-in schema registry. Apache Kafka and older Needletail releases lack one."
+            )
+        }
+        let response = try result.get()
+        try ClientError.check(response.errorCode)
+        guard let json = response.body.isEmpty ? .null : JSON(parsing: response.body) else {
+            throw ClientError.malformed("the schema registry did not send JSON")
+        }
+        if response.status < 300 { return json }
+        throw RegistryFailure(
+            status: Int(response.status), code: Int(json["error_code"]?.integer ?? 0),
+            description: json["message"]?.string ?? "HTTP status \(response.status)")
+    }
+
+    /// Of all contexts.
+    package func subjects(deleted: Bool = false) throws -> [String] {
+        try send("GET", ["subjects"], ["deleted": "\(deleted)"]).items.compactMap(\.string)
+    }
+
+    package func versions(of subject: String, deleted: Bool = false) throws -> [Int32] {
+        try send("GET", ["subjects", subject, "versions"], ["deleted": "\(deleted)"]).items.compactMap(
+            \.int32)
+    }
+
+    /// - Parameter version: nil for the latest.
+    package func schema(of subject: String, version: Int32? = nil, deleted: Bool = false) throws
+        -> RegisteredSchema
+    {
+        let path = ["subjects", subject, "versions", version.map(String.init) ?? "latest"]
+        return try RegisteredSchema(try send("GET", path, ["deleted": "\(deleted)"]))
+    }
+
+    /// - Parameter subject: selects the context, and is preferred among the subjects that use the id.
+    package func schema(_ tag: SchemaTag, near subject: String) throws -> RegisteredSchema {
+        guard case .id(let id) = tag else {
+            return try RegisteredSchema(try send("GET", ["schemas", "guids", "\(tag)"]))
+        }
+        return try RegisteredSchema(
+            try send("GET", ["schemas", "ids", "\(id)"], ["subject": subject]).adding(["id": .of(id)]))
+    }
+
+    /// The ones in effect.
+    /// - Parameter subject: nil for the defaults.
+    package func settings(of subject: String?) throws -> (compatibility: String, mode: String) {
+        func get(_ resource: String, _ member: String) throws -> String {
+            try send("GET", [resource, subject].compactMap { $0 }, ["defaultToGlobal": "true"])[member]?
+                .string ?? ""
+        }
+        return (try get("config", "compatibilityLevel"), try get("mode", "mode"))
+    }
+
+    /// Fetches the references. As in the registry, the first use of a name decides its version.
+    /// - Returns: also the size of all the texts.
+    package func parse(_ source: SchemaSource, of subject: String) throws -> (
+        schema: any ParsedSchema, bytes: Int
+    ) {
+        var (imports, seen, bytes) = ([SchemaImport](), Set<ExactText>(), 0)
+        func visit(_ source: SchemaSource, of subject: String) throws {
+            for reference in source.references where seen.insert(reference.name.exact).inserted {
+                let target = try schema(
+                    of: reference.qualifiedSubject(from: subject), version: reference.version, deleted: true)
+                bytes += target.source.text.utf8.count
+                guard seen.count <= SchemaLimits.references, bytes <= SchemaLimits.resolvedBytes else {
+                    throw RegistryFailure.invalid(
+                        "its references exceed \(SchemaLimits.references) schemas or \(SchemaLimits.resolvedBytes) bytes"
+                    )
+                }
+                try visit(target.source, of: target.subject)
+                imports.append(SchemaImport(name: reference.name, text: target.source.text))
+            }
+        }
+        try visit(source, of: subject)
+        do {
+            return (
+                try source.format.parse(source.text, imports: imports, isNew: false),
+                bytes + source.text.utf8.count
+            )
+        } catch {
+            throw RegistryFailure.invalid(error.reason)
+        }
+    }
+}

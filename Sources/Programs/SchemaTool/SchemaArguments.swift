@@ -1,0 +1,75 @@
+import ArgumentParser
+import CommandSupport
+import Glibc
+import SchemaClient
+import SchemaModel
+import Schemas
+import Vocabulary
+
+struct VersionArgument: ExpressibleByArgument {
+    /// Nil for the latest.
+    let number: Int32?
+
+    init?(argument: String) {
+        number = Int32(argument)
+        guard argument == "latest" || number ?? 0 > 0 else { return nil }
+    }
+}
+
+/// To the registry, the empty subject of an unset shell variable would mean the whole context.
+@Sendable func subjectArgument(_ text: String) throws -> String {
+    if text.isEmpty { throw ValidationError("a subject must not be empty") }
+    return text
+}
+
+/// How to read a schema file.
+struct SchemaFileOptions: ParsableArguments {
+    enum Format: String, ExpressibleByArgument, CaseIterable { case avro, protobuf, json }
+
+    private static let extensions: [String: Format] = [
+        "avsc": .avro, "avro": .avro, "proto": .protobuf, "json": .json,
+    ]
+
+    @Option(
+        name: .shortAndLong, help: "The schema's format. (default: by the extension .avsc, .proto or .json)")
+    var format: Format?
+    @Option(
+        help: ArgumentHelp(
+            "The schema that an Avro type name, a Protobuf import or a $ref stands for. May be repeated.",
+            valueName: "name=subject:version"),
+        transform: Self.parse(reference:))
+    var reference: [SchemaReference] = []
+
+    func read(_ path: String) throws -> SchemaSource {
+        let chosen =
+            format ?? path.exact.split(separator: ".").last.flatMap { Self.extensions[$0.lowercased()] }
+        guard let format = chosen.flatMap({ SchemaFormat(rawValue: $0.rawValue.uppercased()) }) else {
+            throw ValidationError(
+                "The name '\(path)' does not tell the format. Pass --format avro, protobuf or json.")
+        }
+        guard let bytes = readInput(path) else {
+            throw Failure.failed("cannot read \(path): \(String(cString: strerror(errno)))")
+        }
+        guard (1...SchemaLimits.textBytes).contains(bytes.count) else {
+            throw Failure.failed(
+                "\(path) is \(bytes.isEmpty ? "empty" : "larger than the limit of \(SchemaLimits.textBytes) bytes")"
+            )
+        }
+        guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
+            throw Failure.failed("\(path) is not UTF-8 text; save it as UTF-8")
+        }
+        return SchemaSource(format, text, references: reference)
+    }
+
+    @Sendable private static func parse(reference text: String) throws -> SchemaReference {
+        let sides = text.exact.split(separator: "=", maxSplits: 1)
+        let target = (sides.last ?? "").exact.split(separator: ":", omittingEmptySubsequences: false)
+        guard sides.count == 2, target.count > 1, let version = target.last.flatMap({ Int32($0) }),
+            version > 0
+        else {
+            throw ValidationError("expected NAME=SUBJECT:VERSION, such as money.proto=money:1")
+        }
+        return SchemaReference(
+            name: sides[0], subject: target.dropLast().joined(separator: ":"), version: version)
+    }
+}
