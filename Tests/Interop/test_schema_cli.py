@@ -103,11 +103,11 @@ def test_delete_removes_one_latest_version_and_confirms_permanent_deletions(run,
 def test_a_diff_patches_the_old_version_into_the_new(run, registry, tmp_path, length, changes):
     generator, subject = random.Random(length), f"diff-{length}"
     items = generator.choices(range(50), k=length)
-    registry.register(subject, json.dumps({"type": "int", "items": items}))
+    registry.register(subject, json.dumps({"type": "int", "list": items}))
     for _ in range(changes):
         index = generator.randrange(len(items) + 1)
         items[index : index + generator.randrange(3)] = generator.choices(range(50), k=generator.randrange(3))
-    registry.register(subject, json.dumps({"type": "int", "items": items}))
+    registry.register(subject, json.dumps({"type": "int", "list": items}))
     (tmp_path / "schema").write_text(run(f"schema get {subject} 1").stdout)
     diff = run(f"schema diff {subject} --exit-code", code=2).stdout
     assert diff.count("\n+ ") <= 2 * changes

@@ -32,6 +32,7 @@ struct MirrorCoverage {
                         + "are not copied; allow it to describe the \(noun) '*', or name each \(noun)")
             }
             let denied = denials.filter { $0.resourceType == type }.map(\.resourceName)
+                .filter { type != .topic || !$0.hasPrefix(ACLBinding.subjectPrefix) }
             for name in Set(denied + filter.plainNames.map(\.exact)).sorted().map(\.text)
             where try name != "*" && filter.selects(name) && isHidden(name) {
                 report.notCopied(

@@ -19,9 +19,10 @@ final class MirrorTopics {
     private var defaults: [String: String] = [:]
     private var trimmed: [TopicID: [Int32: Int64]] = [:]
 
-    /// These name the source's brokers, or describe its storage.
+    /// These name the source's brokers, or describe its storage or its registry.
     private static let localPrefixes: [String] = [
         "leader.replication.", "follower.replication.", "remote.", "local.retention.", "mirror.",
+        SchemaConfig.managed,
     ]
     /// These decide which records a topic accepts and keeps. They are copied also where the source inherits them:
     /// otherwise a topic that is kept for ever would get the target's default retention.

@@ -8,9 +8,15 @@ package struct ACLResource {
 
     package static let cluster: ACLResource = ACLResource(type: .cluster, name: ACLBinding.clusterName.text)
 
-    /// There is only one cluster, so --prefixed does not apply to it.
+    private static let subjectOperations: [ACLOperation] = [.describe, .write, .delete, .alterConfigs, .all]
+
+    package var isSubject: Bool { type == .topic && name.exact.hasPrefix(ACLBinding.subjectPrefix) }
+    package var operations: [ACLOperation] { isSubject ? Self.subjectOperations : type.operations }
+
+    /// There is only one cluster, so --prefixed does not apply to it. All subjects are a prefix.
     package func pattern(prefixed: Bool) -> ACLPatternType {
-        prefixed && type != .cluster ? .prefixed : .literal
+        if isSubject, name == ACLBinding.subjectPrefix { return .prefixed }
+        return prefixed && type != .cluster ? .prefixed : .literal
     }
 }
 
@@ -63,6 +69,8 @@ package struct ACLResourceOptions: ParsableArguments {
     package var group: [String] = []
     @Option(help: ArgumentHelp("A transactional id, or '*' for all. May be repeated.", valueName: "id"))
     var transactionalID: [String] = []
+    @Option(help: ArgumentHelp("A schema subject, or '*' for all. May be repeated.", valueName: "name"))
+    var subject: [String] = []
     @Flag(help: "The cluster.") package var cluster: Bool = false
     @Option(help: ArgumentHelp("A delegation token, or '*' for all. May be repeated.", valueName: "id"))
     var delegationToken: [String] = []
@@ -76,12 +84,14 @@ package struct ACLResourceOptions: ParsableArguments {
         let named: [(ACLResourceType, [String])] = [
             (.topic, topic), (.group, group), (.transactionalID, transactionalID),
             (.delegationToken, delegationToken), (.user, tokenOwner),
+            (.topic, subject.map { ACLBinding.subjectPrefix + ($0 == "*" ? "" : $0) }),
         ]
         let resources = named.flatMap { type, names in names.map { ACLResource(type: type, name: $0) } }
         return cluster ? resources + [.cluster] : resources
     }
 
     package func validate() throws {
+        if subject.contains("") { throw ValidationError("--subject must not be empty.") }
         if let resource = all.first(where: { $0.name.isEmpty }) {
             throw ValidationError("\(resource.type.option) must not be empty.")
         }
@@ -104,7 +114,7 @@ package struct ACLOperationOptions: ParsableArguments {
         if operation.isEmpty, !producer, !consumer {
             throw ValidationError("Specify --operation, --producer or --consumer.")
         }
-        let types = resources.map(\.type)
+        let types = resources.filter { !$0.isSubject }.map(\.type)
         if producer || consumer, !types.contains(.topic) {
             throw ValidationError("--producer and --consumer require --topic.")
         }
@@ -112,25 +122,26 @@ package struct ACLOperationOptions: ParsableArguments {
             throw ValidationError("--consumer requires --group. Without a group, use --operation read.")
         }
         return try resources.flatMap { resource in
-            try operations(on: resource.type).map { ACLAccess(resource: resource, operation: $0) }
+            try operations(on: resource).map { ACLAccess(resource: resource, operation: $0) }
         }
     }
 
-    private func operations(on type: ACLResourceType) throws -> [ACLOperation] {
+    private func operations(on resource: ACLResource) throws -> [ACLOperation] {
+        let (type, option) = (resource.type, resource.isSubject ? "--subject" : resource.type.option)
         var chosen = Set(operation.map(\.operation))
-        if let invalid = operation.first(where: { !type.operations.contains($0.operation) }) {
-            let valid = type.operations.map(\.word).joined(separator: ", ")
+        if let invalid = operation.first(where: { !resource.operations.contains($0.operation) }) {
+            let valid = resource.operations.map(\.word).joined(separator: ", ")
             throw ValidationError(
-                "\(type.option) has no operation '\(invalid.operation.word)'. Choose from: \(valid).")
+                "\(option) has no operation '\(invalid.operation.word)'. Choose from: \(valid).")
         }
         if producer, type == .topic { chosen.formUnion([.write, .describe, .create]) }
         if producer, type == .transactionalID { chosen.formUnion([.write, .describe]) }
         if consumer, type == .topic { chosen.formUnion([.read, .describe]) }
         if consumer, type == .group { chosen.insert(.read) }
         if chosen.isEmpty {
-            throw ValidationError("No operation applies to \(type.option). Add --operation.")
+            throw ValidationError("No operation applies to \(option). Add --operation.")
         }
-        return ACLOperation.allCases.filter(chosen.contains)
+        return ACLOperation.allCases.filter(chosen.intersection(resource.operations).contains)
     }
 }
 

@@ -48,7 +48,7 @@ struct ACLCheck: ParsableCommand {
     /// No request asks for "all", so it stands for each operation of the resource.
     private static func expandingAll(_ access: ACLAccess) -> [ACLAccess] {
         guard access.operation == .all else { return [access] }
-        return access.resource.type.operations.filter { $0 != .all }.map {
+        return access.resource.operations.filter { $0 != .all }.map {
             ACLAccess(resource: access.resource, operation: $0)
         }
     }

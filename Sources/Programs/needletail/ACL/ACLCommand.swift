@@ -31,6 +31,7 @@ struct ACLAdd: ParsableCommand {
               needletail acl add --user alice --topic orders --producer
               needletail acl add --user bob --topic orders --group billing --consumer
               needletail acl add --user team-a --topic team-a. --prefixed --operation all
+              needletail acl add --user alice --subject orders-value --operation write
               needletail acl add --user '*' --topic audit --operation delete --deny
               needletail acl add --user monitor --cluster --operation describe --host 10.0.0.7
             """)
@@ -65,7 +66,8 @@ struct ACLAdd: ParsableCommand {
             resource.name.utf8.contains(UInt8(ascii: "*"))
         else { return }
         throw ValidationError(
-            "A topic name cannot contain '*'. To match a prefix, leave out the '*' and pass --prefixed.")
+            (resource.isSubject ? "In a subject, '*' is not a wildcard." : "A topic name cannot contain '*'.")
+                + " To match a prefix, leave out the '*' and pass --prefixed.")
     }
 
     func run() throws {

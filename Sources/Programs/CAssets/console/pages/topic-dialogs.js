@@ -109,7 +109,7 @@ const defaultSchema = () => ({ subject: "", version: "", message: "" });
 
 function schemaFields(label, schema, topic) {
   const name = label.toLowerCase();
-  return h("div.fields", { key: name },
+  return h("div.fields.three", { key: name },
     field(`${label} subject`, input(schema, "subject", { placeholder: `${topic}-${name}` }), `Write the ${name} as JSON.`),
     field(`${label} version`, integerInput(schema, "version", { min: 1, max: MAX_INT32, placeholder: "Latest" })),
     field(`${label} message type`, input(schema, "message", { placeholder: "The first" }), "Only for Protobuf."));

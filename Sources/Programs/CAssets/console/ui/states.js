@@ -53,6 +53,7 @@ export function notFoundState(detail = "The console has no page at this address.
  */
 export function errorState(error, retry) {
   if (error.status === 403) return emptyState("Permission denied", error.message, "lock");
+  if (error.code === "SCHEMA_REGISTRY_OFF") return emptyState("No schema registry", error.message, "schemas");
   if (error.status === 404) return emptyState("Not found", error.message, "search");
   return emptyState("Cannot load the data", error.message, "danger", button("Try again", retry, { icon: "refresh" }));
 }
