@@ -1,6 +1,9 @@
 // One translation unit, because libprotobuf's headers take most of the compile time.
 #include "CProtobuf.h"
 
+#include <google/protobuf/dynamic_message.h>
+#include <google/protobuf/stubs/strutil.h>
+#include <google/protobuf/text_format.h>
 #include <google/protobuf/type.pb.h>
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver_util.h>
@@ -44,16 +47,33 @@ struct LinkErrors : pb::DescriptorPool::ErrorCollector {
     }
 };
 
-/// Whether the linker should interpret this option. It would refuse undeclared options and those of later releases,
-/// and it recurses without limit through the types of custom ones.
-bool prepare_option(pb::UninterpretedOption &option, const pb::Descriptor &owner, bool keep_meta) {
-    std::string &name = *option.mutable_name(0)->mutable_name_part();
-    if (!option.name(0).is_extension()) return option.name_size() == 1 && !option.has_aggregate_value() && owner.FindFieldByName(name);
-    if (name[0] != '.') name.insert(0, ".");
-    for (const char *element : {"file", "message", "field", "enum", "enum_value"}) {
-        if (keep_meta && name == std::string(".confluent.") + element + "_meta") return true;
+/// The linker interprets only these options. It would refuse undeclared ones and those of later releases, and it
+/// recurses without limit through the types of custom ones.
+bool is_standard(const pb::UninterpretedOption &option, const pb::Descriptor &owner) {
+    return option.name_size() == 1 && !option.name(0).is_extension() && !option.has_aggregate_value() &&
+           owner.FindFieldByName(option.name(0).name_part());
+}
+
+/// Encodes the option if it is Confluent's metadata, whose tags clients read from the descriptor. Like Confluent, this
+/// ignores what does not fit `meta`, a scratch message of type confluent.Meta.
+void encode_meta(const pb::UninterpretedOption &option, pb::Message &meta, pb::Message &options) {
+    const std::string &name = option.name(0).name_part();
+    const pb::FieldDescriptor *extension = meta.GetDescriptor()->file()->pool()->FindExtensionByName(name.substr(name[0] == '.'));
+    if (!extension || extension->file() != meta.GetDescriptor()->file() || option.name_size() > 2) return;
+    if (extension->containing_type()->name() != options.GetDescriptor()->name()) return;
+    std::string text = option.aggregate_value();
+    if (option.name_size() == 2) {
+        if (option.has_string_value()) text = '"' + pb::CEscape(option.string_value()) + '"';
+        else if (text[0] != '[') text = '{' + text + '}';
+        text = option.name(1).name_part() + ": " + text;
     }
-    return false;
+    pb::TextFormat::Parser parser;
+    parser.AllowUnknownField(true);
+    if (!parser.ParseFromString(text, &meta)) return;
+    pb::io::StringOutputStream stream(options.GetReflection()->MutableUnknownFields(&options)->AddLengthDelimited(extension->number()));
+    pb::io::CodedOutputStream output(&stream);
+    output.SetSerializationDeterministic(true);
+    meta.SerializeToCodedStream(&output);
 }
 
 /// Message indexes count only declared messages, so the types of maps and groups go last.
@@ -70,7 +90,7 @@ void move_implicit_types_last(pb::DescriptorProto &message) {
     }
 }
 
-void prepare_for_linking(pb::Message &element, bool keep_meta) {
+void prepare_for_linking(pb::Message &element, pb::Message *meta) {
     const pb::Reflection &reflection = *element.GetReflection();
     if (element.GetDescriptor() == pb::DescriptorProto::descriptor()) move_implicit_types_last(static_cast<pb::DescriptorProto &>(element));
     std::vector<const pb::FieldDescriptor *> fields;
@@ -78,14 +98,19 @@ void prepare_for_linking(pb::Message &element, bool keep_meta) {
     for (const pb::FieldDescriptor *field : fields) {
         if (!field->message_type()) continue;
         if (!field->is_repeated()) {
-            prepare_for_linking(*reflection.MutableMessage(&element, field), keep_meta);
+            prepare_for_linking(*reflection.MutableMessage(&element, field), meta);
             continue;
         }
         int count = reflection.FieldSize(element, field), kept = 0;
         for (int index = 0; index < count; index++) {
             pb::Message &child = *reflection.MutableRepeatedMessage(&element, field, index);
-            if (field->message_type() != pb::UninterpretedOption::descriptor()) prepare_for_linking(child, keep_meta);
-            else if (!prepare_option(static_cast<pb::UninterpretedOption &>(child), *element.GetDescriptor(), keep_meta)) continue;
+            if (field->message_type() == pb::UninterpretedOption::descriptor()) {
+                const auto &option = static_cast<const pb::UninterpretedOption &>(child);
+                if (meta) encode_meta(option, *meta, element);
+                if (!is_standard(option, *element.GetDescriptor())) continue;
+            } else {
+                prepare_for_linking(child, meta);
+            }
             reflection.SwapElements(&element, field, index, kept++);
         }
         for (; count > kept; count--) reflection.RemoveLast(&element, field);
@@ -159,11 +184,14 @@ nt_proto_pool *nt_proto_pool_new(void) { return new nt_proto_pool; }
 
 void nt_proto_pool_free(nt_proto_pool *pool) { delete pool; }
 
-nt_proto_result nt_proto_pool_add(nt_proto_pool *pool, const uint8_t *file, size_t size, bool keep_meta) {
+nt_proto_result nt_proto_pool_add(nt_proto_pool *pool, const uint8_t *file, size_t size) {
     return guarded([&] {
         pb::FileDescriptorProto proto;
         if (!proto.ParseFromArray(file, int(size))) throw std::runtime_error("The file descriptor is malformed.");
-        prepare_for_linking(proto, keep_meta);
+        pb::DynamicMessageFactory factory;
+        const pb::FileDescriptor *meta_file = pool->files.FindFileByName("confluent/meta.proto");
+        std::unique_ptr<pb::Message> meta(meta_file ? factory.GetPrototype(meta_file->FindMessageTypeByName("Meta"))->New() : nullptr);
+        prepare_for_linking(proto, meta.get());
         LinkErrors errors;
         const pb::FileDescriptor *linked = pool->files.BuildFileCollectingErrors(proto, &errors);
         if (!linked) throw std::runtime_error(errors.first);

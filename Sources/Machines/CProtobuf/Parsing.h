@@ -115,9 +115,23 @@ bool affects_layout(const pb::SourceCodeInfo::Location &location, const std::vec
     return previous == "reserved" || previous == "extensions" || previous == "," || previous == "{";
 }
 
-std::string parse(const std::vector<Token> &tokens) {
+/// One token per line. Confluent accepts a list as an option's value, which libprotobuf takes only inside braces.
+std::string parser_input(const std::vector<Token> &tokens) {
     std::string lines;
-    for (const Token &token : tokens) lines.append(token.text).push_back('\n');
+    size_t list_depth = 0;
+    for (size_t index = 0; index < tokens.size(); index++) {
+        const std::string &text = tokens[index].text;
+        bool opens_list = text == "[" && (list_depth > 0 || (index > 0 && tokens[index - 1].text == "="));
+        if (opens_list && list_depth++ == 0) lines += '{';
+        lines += text;
+        if (text == "]" && list_depth > 0 && --list_depth == 0) lines += '}';
+        lines += '\n';
+    }
+    return lines;
+}
+
+std::string parse(const std::vector<Token> &tokens) {
+    std::string lines = parser_input(tokens);
     pb::io::ArrayInputStream input(lines.data(), int(lines.size()));
     SyntaxErrors errors(&tokens);
     pb::io::Tokenizer tokenizer(&input, &errors);
@@ -133,7 +147,8 @@ std::string parse(const std::vector<Token> &tokens) {
     }
     pb::UnknownFieldSet fields;
     fields.AddLengthDelimited(1, file.SerializePartialAsString());
-    fields.AddLengthDelimited(2, lines);
+    std::string &spelled = *fields.AddLengthDelimited(2);
+    for (const Token &token : tokens) spelled.append(token.text).push_back('\n');
     std::string output;
     fields.SerializeToString(&output);
     return output;

@@ -34,8 +34,8 @@ typedef struct nt_proto_pool nt_proto_pool;
 nt_proto_pool *nt_proto_pool_new(void);
 void nt_proto_pool_free(nt_proto_pool *pool);
 /// Checks and adds a FileDescriptorProto from the functions above. The output has resolved names, and only the
-/// standard options and, with `keep_meta`, those of confluent/meta.proto.
-nt_proto_result nt_proto_pool_add(nt_proto_pool *pool, const uint8_t *file, size_t size, bool keep_meta);
+/// standard options and those of confluent/meta.proto, which must be the built-in file.
+nt_proto_result nt_proto_pool_add(nt_proto_pool *pool, const uint8_t *file, size_t size);
 
 /// Both conversions are thread-safe, and treat groups as length-delimited. `message` must be valid and of limited depth.
 nt_proto_result nt_proto_to_json(const nt_proto_pool *pool, const char *type, const uint8_t *message, size_t size);

@@ -5,7 +5,7 @@ import Vocabulary
 /// the names, numbers and types that their encoding depends on.
 enum BuiltInFiles {
     static let descriptor: String = "google/protobuf/descriptor.proto"
-    static let meta: String = "confluent/meta.proto"
+    private static let meta: String = "confluent/meta.proto"
 
     static let fileNamesByType: [String: String] = {
         var names: [String: String] = [:]

@@ -8,7 +8,7 @@ final class DescriptorPool: @unchecked Sendable {
     deinit { nt_proto_pool_free(pool) }
 
     /// Links a parsed file under the given name and with the given imports, and returns its resolved descriptor.
-    func add(_ descriptor: RawMessage, name: String, imports: [ProtoFile.Import], keepsMeta: Bool)
+    func add(_ descriptor: RawMessage, name: String, imports: [ProtoFile.Import])
         throws(InvalidSchema) -> [UInt8]
     {
         let replaced = [
@@ -26,7 +26,7 @@ final class DescriptorPool: @unchecked Sendable {
                 file.appendVarint(index)
             }
         }
-        return try nt_proto_pool_add(pool, file, file.count, keepsMeta).take()
+        return try nt_proto_pool_add(pool, file, file.count).take()
     }
 
     func json(from message: [UInt8], type: String) throws(InvalidSchema) -> [UInt8] {

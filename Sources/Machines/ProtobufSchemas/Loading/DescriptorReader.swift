@@ -13,6 +13,7 @@ final class DescriptorReader {
         }
     }
 
+    private static let declarationsMax: Int = 30_000
     private static let nameBytesMax: Int = 512
     private static let namePartsMax: Int = 32
     /// The linker compares each range with every other range and field, and each option with every other option.
@@ -24,6 +25,7 @@ final class DescriptorReader {
     private let isProto3: Bool
     /// A name is looked up in each enclosing scope, so a step is a byte of a scope's name.
     private var lookups: WorkBudget = WorkBudget(steps: 50_000_000)
+    private var declarations: WorkBudget = WorkBudget(steps: declarationsMax)
     private var lookupCost: Int = 0
     private(set) var usesMeta: Bool = false
 
@@ -202,6 +204,9 @@ final class DescriptorReader {
                     RangeStatement(options: options, position: source?.start(of: element.path) ?? 0))
             }
             statements[statements.count - 1].ranges.append(first...last)
+            if source?.secondToken(of: element.path) == "to" {
+                statements[statements.count - 1].spelledOut.insert(first)
+            }
         }
         return statements
     }
@@ -257,6 +262,10 @@ final class DescriptorReader {
     private func name(_ element: Element) throws(InvalidSchema) -> String {
         let name = element.raw.text(Tag.name)
         guard !name.isEmpty else { throw InvalidSchema("A declaration in the descriptor has no name.") }
+        guard declarations.spend() else {
+            throw InvalidSchema(
+                "The file has more than \(Self.declarationsMax) declarations. Split it into several files.")
+        }
         try spend(lookups: 1)
         return try word(name, symbols: "_")
     }

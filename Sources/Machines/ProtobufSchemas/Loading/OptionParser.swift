@@ -22,7 +22,7 @@ struct OptionParser {
             path.append(.init(name: try isExtension ? name(until: ")") : word(), isExtension: isExtension))
         } while accept(".")
         try expect("=")
-        return Option(path: path, value: try value(depth: path.count))
+        return Option(path: path, value: try accept("[") ? list(depth: path.count) : value(depth: path.count))
     }
 
     mutating func scalar() throws(InvalidSchema) -> Option.Value {

@@ -81,5 +81,6 @@ struct SourceTokens {
 
     func start(of path: [Int]) -> Int? { starts[path] }
     func token(before path: [Int]) -> String? { starts[path].flatMap { tokens[..<$0].last } }
+    func secondToken(of path: [Int]) -> String? { starts[path].flatMap { tokens[($0 + 1)...].first } }
     func parser(at path: [Int]) -> OptionParser? { starts[path].map { OptionParser(tokens[$0...]) } }
 }

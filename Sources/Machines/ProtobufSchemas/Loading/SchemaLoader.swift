@@ -95,14 +95,7 @@ struct SchemaLoader {
             .map { ProtoFile.Import(name: $0, kind: reexported.contains($0.exact) ? .reexported : .plain) }
         let descriptor: [UInt8]
         do {
-            // Metadata with fields that we do not know stays in the text, but not in the descriptor.
-            if parsed.usesMeta, seen.contains(BuiltInFiles.meta.exact),
-                let complete = try? pool.add(parsed.descriptor, name: name, imports: imports, keepsMeta: true)
-            {
-                descriptor = complete
-            } else {
-                descriptor = try pool.add(parsed.descriptor, name: name, imports: imports, keepsMeta: false)
-            }
+            descriptor = try pool.add(parsed.descriptor, name: name, imports: imports)
         } catch {
             guard let missing = parsed.file.imports.first(where: { loaded[$0.name] == nil }) else {
                 throw error

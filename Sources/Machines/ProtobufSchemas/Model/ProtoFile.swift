@@ -130,6 +130,8 @@ struct Service {
 /// A `reserved` or `extensions` statement.
 struct RangeStatement {
     var ranges: [ClosedRange<Int>] = []
+    /// The starts of the ranges that are written with `to`, which `5 to 5` is.
+    var spelledOut: Set<Int> = []
     var names: [String] = []
     var options: [Option] = []
     /// The index of its first token, or zero in a descriptor.

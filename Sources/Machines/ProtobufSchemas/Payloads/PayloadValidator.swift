@@ -181,11 +181,29 @@ struct PayloadValidator {
         } else {
             for byte in bytes { bits |= UInt64(byte) }
         }
-        if bits & 0x8080_8080_8080_8080 == 0 { return true }
-        let units = bytes.assumingMemoryBound(to: UInt8.self)
-        do { _ = try UTF8Span(validating: units.span) } catch { return false }
+        if bits & highBits == 0 { return true }
+        return isNonASCIIValid(bytes.assumingMemoryBound(to: UInt8.self))
+    }
+
+    /// The standard library checks byte by byte, so it gets only the stretches between runs of ASCII.
+    private static func isNonASCIIValid(_ bytes: UnsafeBufferPointer<UInt8>) -> Bool {
+        func isASCII(at offset: Int) -> Bool {
+            offset &+ 8 <= bytes.count
+                && UnsafeRawBufferPointer(bytes).loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+                    & highBits == 0
+        }
+        var offset = 0
+        while offset < bytes.count {
+            while isASCII(at: offset) { offset &+= 8 }
+            let start = offset
+            while offset < bytes.count && !isASCII(at: offset) { offset &+= 8 }
+            let stretch = UnsafeBufferPointer(rebasing: bytes[start..<min(offset, bytes.count)])
+            do { _ = try UTF8Span(validating: stretch.span) } catch { return false }
+        }
         return true
     }
+
+    private static var highBits: UInt64 { 0x8080_8080_8080_8080 }
 }
 
 extension Violation {

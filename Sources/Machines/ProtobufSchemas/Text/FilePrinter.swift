@@ -158,7 +158,7 @@ final class FilePrinter {
 
     private func print(_ statement: RangeStatement, keyword: String, max: Int) {
         let ranges = statement.ranges.map {
-            $0.count == 1
+            $0.count == 1 && !statement.spelledOut.contains($0.lowerBound)
                 ? "\($0.lowerBound)"
                 : "\($0.lowerBound) to \($0.upperBound == max ? "max" : String($0.upperBound))"
         }

@@ -44,6 +44,7 @@ final class OptionNormalizer {
 
     private func normalize(_ value: Option.Value, of field: Field?, scope: String) -> Option.Value {
         if case .word(let word) = value { return .word(Self.decimal(word)) }
+        if case .list(let items) = value { return .list(merge(items, of: nil, scope: scope)) }
         guard var entries = value.entries else { return value }
         for (index, entry) in entries.enumerated() where entry.key.hasPrefix("[") {
             if let name = symbols.findExtension(String(entry.key.dropFirst().dropLast()), from: scope) {

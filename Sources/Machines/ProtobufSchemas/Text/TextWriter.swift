@@ -61,7 +61,10 @@ final class TextWriter {
 
     private func write(_ option: Option) {
         write(option.path.map { $0.isExtension ? "(\($0.name))" : $0.name }.joined(separator: ".") + " = ")
-        write(option.value)
+        guard case .list(let items) = option.value, items.count == 1 else { return write(option.value) }
+        write("[")
+        write(items[0])
+        write("]")
     }
 
     private func write(_ value: Option.Value) {
