@@ -198,6 +198,7 @@ let tests: [(name: String, uses: [String])] = [
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("SharesTests", ["Shares", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
+    ("ProtobufSchemasTests", ["ProtobufSchemas", "SchemaModel", "Vocabulary"]),
     ("WireTests", ["Wire", "Messages", "UnusedMessages", "Vocabulary"]),
     ("GoldenTests", ["Messages", "UnusedMessages", "Wire", "Records", "Vocabulary", "CChecksums"]),
     ("SchemaGeneratorTests", ["SchemaGenerator"]),
