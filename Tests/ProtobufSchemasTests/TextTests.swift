@@ -64,7 +64,9 @@ import Vocabulary
         import "confluent/meta.proto";
         option (confluent.file_meta).doc = "é\\n";
         option (confluent.file_meta).tags = ["a", "b"];
-        message M { option (confluent.message_meta) = { params { value: "2" key: "scale" } }; }
+        message M {
+          option (confluent.message_meta) = { params { value: "2" key: "scale" } params { key: "a" value: "b" } };
+        }
         """,
     ])
     func textAndDescriptorNormalizeAlike(text: String) throws {

@@ -39,7 +39,20 @@ final class OptionNormalizer {
         if let field, field.label != .repeated, let last = values.last {
             values = [last.entries == nil ? last : .message(values.flatMap { $0.entries ?? [] })]
         }
-        return values.map { normalize($0, of: field, scope: scope) }
+        values = values.map { normalize($0, of: field, scope: scope) }
+        guard let field, symbols.message(field.type.full)?.isMapEntry == true else { return values }
+        // protoc encodes the entries of a map in any order.
+        return grouped(values.map { (Self.mapKey(of: $0), $0) }).sorted { $0.key < $1.key }.compactMap(
+            \.values.last)
+    }
+
+    /// A string's bytes become Latin-1 characters, so that they compare exactly.
+    private static func mapKey(of entry: Option.Value) -> String {
+        switch entry.entries?.first(where: { $0.key == "key" })?.value {
+        case .string(let bytes): String(String.UnicodeScalarView(bytes.map { Unicode.Scalar($0) }))
+        case .word(let word): word
+        default: ""
+        }
     }
 
     private func normalize(_ value: Option.Value, of field: Field?, scope: String) -> Option.Value {
