@@ -3,7 +3,7 @@ import Vocabulary
 
 /// Finds the changes between two shapes that Confluent considers incompatible.
 ///
-/// Like Confluent, it does not look into `if`, `contains`, `propertyNames`, `format`, dynamic references, or a
+/// Like Confluent, it does not look into `if`, `contains`, `propertyNames`, `format`, `$recursiveRef`, or a
 /// reference to a reference.
 struct ShapePair {
     let comparison: Comparison

@@ -59,12 +59,9 @@ final class ShapeTable {
 
     /// A list of types takes the keywords of its types only until a keyword of another kind appears.
     private func modernParts(_ keywords: Keywords, of object: Value.Object) -> [Shape] {
-        let last: [Keyword] = [.properties, .patternProperties, .unevaluatedItems, .unevaluatedProperties]
-        let entries = keywords.entries
+        let entries = keywords.entries.sorted { Self.rank($0.keyword, in: object) < Self.rank($1.keyword, in: object) }
         var (parts, isMixed) = ([Shape](), false)
-        for (keyword, value) in entries.filter({ !last.contains($0.keyword) })
-            + entries.filter({ last.contains($0.keyword) })
-        {
+        for (keyword, value) in entries {
             switch keyword {
             case .dependencies, .then, .else, .minContains, .maxContains: continue
             case .properties where value.members.isEmpty, .patternProperties where value.members.isEmpty:
@@ -88,10 +85,20 @@ final class ShapeTable {
         return parts
     }
 
+    /// Confluent visits most keywords in the order of a Java `HashMap`, not in that of the text.
+    private static func rank(_ keyword: Keyword, in object: Value.Object) -> Int {
+        var buckets = 16
+        while object.members.count > buckets / 4 * 3 { buckets *= 2 }
+        let last: [Keyword] = [.properties, .patternProperties, .unevaluatedItems, .unevaluatedProperties]
+        if let index = last.firstIndex(of: keyword) { return buckets + index }
+        let hash: UInt32 = keyword.name.utf8.reduce(0) { $0 &* 31 &+ UInt32($1) }
+        return Int(hash ^ hash >> 16) % buckets
+    }
+
     private func part(_ keyword: Keyword, _ value: Value, of object: Value.Object) -> Shape? {
         let own = Keywords(entries: [(keyword, value)])
         switch keyword {
-        case .ref: return Shape(kind: .reference, keywords: own, target: program.targets[object.id])
+        case .ref, .dynamicRef: return Shape(kind: .reference, keywords: own, target: program.targets[object.id])
         case .enum: return Shape(kind: .enumeration, keywords: own)
         case .const: return Shape(kind: .constant, keywords: own)
         case .not: return Shape(kind: .negation, keywords: own)

@@ -137,6 +137,7 @@ final class Compiler {
             targets[reference.holder.id] = value
             return nodes[node].rules.append(.reference(target))
         }
+        if targets[reference.holder.id] == nil { targets[reference.holder.id] = value }
         let name = URI.fragment(of: text).exact
         let isDynamic = dynamicAnchors[Anchor(resource: scope.resource, name: name)] == target
         nodes[node].rules.append(isDynamic ? .dynamicReference(name, fallback: target) : .reference(target))

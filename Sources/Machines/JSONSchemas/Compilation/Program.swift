@@ -11,7 +11,7 @@ struct Program: Sendable {
     let nodes: [Node]
     let dynamicAnchors: [Anchor: NodeID]
     let patterns: PatternTable
-    /// What each `$ref` refers to, by the object that holds it.
+    /// The static target of each reference, by the object that holds it.
     let targets: [ObjectIdentifier: Value]
 }
 
