@@ -109,9 +109,12 @@ struct ShapePair {
     }
 
     private mutating func compareValues() {
-        // Confluent tells 1 from 1.0 here.
+        // Confluent tells 1 from 1.0, except inside an array or an object in later drafts.
         func values(_ shape: Shape) -> Set<ExactText> {
-            Set((shape[.const].map { [$0] } ?? shape[.enum]?.array ?? []).map { $0.text(.normalized).exact })
+            Set(
+                (shape[.const].map { [$0] } ?? shape[.enum]?.array ?? []).map {
+                    readers.isModern && $0.number == nil ? $0.identity : $0.text(.normalized).exact
+                })
         }
         let (old, new) = (values(writer), values(reader))
         if old.isSubset(of: new) { return }

@@ -5,6 +5,10 @@ import Vocabulary
 /// Confluent reads drafts 4 to 7 with one library, and later drafts with another, as 2020-12. They group
 /// keywords differently, which shows in verdicts.
 final class ShapeTable {
+    private static let knownAnnotations: [ExactText] = [
+        "$schema", "$vocabulary", "title", "description", "deprecated",
+    ]
+
     let program: Program
     private var shapes: [ObjectIdentifier: Shape] = [:]
     private var digests: [ObjectIdentifier: Int] = [:]
@@ -36,15 +40,35 @@ final class ShapeTable {
             ? parts[0]
             : finished(
                 Shape(kind: parts.isEmpty ? .anything : .combination(.allOf), parts: parts, isImplied: true))
-        shape.hasDefault = keywords[.default].map { !isModern || $0.type != .null } ?? false
-        shape.isConnectBytes = value["connect.type"]?.string == "bytes"
-        shape.digest = digest(value)
+        if case .typed = shape.kind { adjustNewerKeywords(of: &shape, from: object, keywords) }
+        // Confluent drops the annotations next to a reference.
+        if shape.kind != .reference {
+            shape.hasDefault = keywords[.default].map { !isModern || $0.type != .null } ?? false
+            shape.isConnectBytes = value["connect.type"]?.string == "bytes"
+            shape.digest = digest(value)
+        }
         shapes[object.id] = shape
         return shape
     }
 
     /// Follows only one reference, as Confluent does.
     func resolved(_ shape: Shape) -> Shape { shape.target.map(self.shape(of:)) ?? shape }
+
+    /// Confluent keeps these keywords together with the unknown ones. So older drafts compare `minContains`,
+    /// and in later drafts `$defs` or an unknown keyword displaces them.
+    private func adjustNewerKeywords(of shape: inout Shape, from object: Value.Object, _ keywords: Keywords) {
+        let newer: [Keyword] = [.minContains, .maxContains, .unevaluatedItems, .unevaluatedProperties]
+        guard isModern else {
+            return shape.keywords.entries += Draft.v2020.keywords(of: object).entries.filter {
+                newer[..<2].contains($0.keyword)
+            }
+        }
+        let known = keywords.entries.count { $0.keyword != .definitions && $0.keyword != .dependencies }
+        let annotations = object.members.count { Self.knownAnnotations.contains($0.name.exact) }
+        if known + annotations < object.members.count || keywords[.defs]?.members.isEmpty == false {
+            shape.keywords.entries.removeAll { newer.contains($0.keyword) }
+        }
+    }
 
     /// Every entry of `type` takes the keywords of its type.
     private func legacyParts(_ keywords: Keywords, of object: Value.Object) -> [Shape] {
@@ -59,7 +83,9 @@ final class ShapeTable {
 
     /// A list of types takes the keywords of its types only until a keyword of another kind appears.
     private func modernParts(_ keywords: Keywords, of object: Value.Object) -> [Shape] {
-        let entries = keywords.entries.sorted { Self.rank($0.keyword, in: object) < Self.rank($1.keyword, in: object) }
+        let entries = keywords.entries.sorted {
+            Self.rank($0.keyword, in: object) < Self.rank($1.keyword, in: object)
+        }
         var (parts, isMixed) = ([Shape](), false)
         for (keyword, value) in entries {
             switch keyword {
@@ -98,7 +124,8 @@ final class ShapeTable {
     private func part(_ keyword: Keyword, _ value: Value, of object: Value.Object) -> Shape? {
         let own = Keywords(entries: [(keyword, value)])
         switch keyword {
-        case .ref, .dynamicRef: return Shape(kind: .reference, keywords: own, target: program.targets[object.id])
+        case .ref, .dynamicRef:
+            return Shape(kind: .reference, keywords: own, target: program.targets[object.id])
         case .enum: return Shape(kind: .enumeration, keywords: own)
         case .const: return Shape(kind: .constant, keywords: own)
         case .not: return Shape(kind: .negation, keywords: own)
@@ -169,13 +196,14 @@ final class ShapeTable {
     }
 
     private func digest(_ member: Value.Member) -> Int {
-        [member.name.exact.hashValue, digest(member.value)].hashValue
+        if isModern, member.name == "default", member.value.type == .null { return 0 }
+        return [member.name.exact.hashValue, digest(member.value)].hashValue
     }
 
     private func digest(_ value: Value) -> Int {
         steps += 1
         guard let object = value.object else {
-            return value.array?.map { digest($0) }.hashValue ?? value.identity.hashValue
+            return value.array?.map { digest($0) }.hashValue ?? value.text(.display).exact.hashValue
         }
         if let known = digests[object.id] { return known }
         let sum = object.members.reduce(0) { $0 &+ digest($1) }
