@@ -87,7 +87,7 @@ struct ResourceIndex {
 
     private mutating func resolve(_ uri: URI, against base: URI?) -> URI {
         let base = base ?? Self.defaultBase
-        return uriBytes.spend(uri.length + base.length) ? uri.resolved(against: base) : uri
+        return !isOverLimit && uriBytes.spend(uri.cost + base.cost) ? uri.resolved(against: base) : uri
     }
 
     private mutating func follow(_ steps: [String], from root: Target) -> Target? {

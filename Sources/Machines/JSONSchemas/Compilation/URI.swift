@@ -23,6 +23,9 @@ struct URI: Hashable {
 
     var length: Int { scheme.count + authority.count + path.count + query.count }
 
+    /// A segment takes as long to resolve as several bytes.
+    var cost: Int { length + 8 * path.count { $0 == Self.slash } }
+
     /// RFC 3986, section 5.2.
     func resolved(against base: URI) -> URI {
         var result = self

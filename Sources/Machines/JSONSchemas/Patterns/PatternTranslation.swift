@@ -29,7 +29,8 @@ struct PatternTranslation {
         length = rest.count
         choices = rest.first == "^" ? 0 : 1
         while let scalar = rest.popFirst() { translate(scalar) }
-        parsingCost += text.utf8.count
+        // RE2 takes quadratic time for a chain of optional atoms.
+        parsingCost += 2 * text.utf8.count + choices * choices / 250
     }
 
     /// About how many states a search can be in at once. `^.{1,255}$` is large, but has few such states.
