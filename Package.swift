@@ -195,6 +195,7 @@ let tests: [(name: String, uses: [String])] = [
     ("AuthenticationTests", ["Authentication", "Cryptography", "Vocabulary", "JSONValues"]),
     ("AvroSchemasTests", ["AvroSchemas", "SchemaModel", "Vocabulary"]),
     ("MetadataTests", ["Metadata", "Vocabulary"]),
+    ("JSONSchemasTests", ["JSONSchemas", "SchemaModel", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("SharesTests", ["Shares", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
