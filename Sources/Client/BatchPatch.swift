@@ -1,5 +1,5 @@
 import Records
-package import Vocabulary
+import Vocabulary
 
 /// Fields of a finished batch that are set late, when it is sent; each write is followed by a new checksum.
 package enum BatchPatch {
@@ -10,14 +10,6 @@ package enum BatchPatch {
             out.storeBytes(of: id.bigEndian, toByteOffset: 43, as: Int64.self)
             out.storeBytes(of: epoch.bigEndian, toByteOffset: 51, as: Int16.self)
             out.storeBytes(of: sequence.bigEndian, toByteOffset: 53, as: Int32.self)
-        }
-    }
-
-    /// All records of a batch whose timestamp deltas are zero get this time.
-    package static func setTimestamp(_ batch: inout [UInt8], _ time: Timestamp) {
-        write(&batch) { out in
-            out.storeBytes(of: time.milliseconds.bigEndian, toByteOffset: 27, as: Int64.self)
-            out.storeBytes(of: time.milliseconds.bigEndian, toByteOffset: 35, as: Int64.self)
         }
     }
 

@@ -122,12 +122,13 @@ struct MirrorTests {
 
     @Test func `an offset never passes the copy, and only the mirror's own commit moves back`() {
         func replaces(_ source: Int64, _ current: Int64?, copied: Int64? = nil) -> Bool {
-            MirroredOffset(offset: source).replaces(
-                current.map { MirroredOffset(offset: $0) }, copied: copied.map { MirroredOffset(offset: $0) })
+            CommittedOffset(offset: source).replaces(
+                current.map { CommittedOffset(offset: $0) },
+                copied: copied.map { CommittedOffset(offset: $0) })
         }
         #expect(
-            MirroredOffset(offset: 150, metadata: "m").limited(to: 100)
-                == MirroredOffset(offset: 100, metadata: "m"))
+            CommittedOffset(offset: 150, metadata: "m").limited(to: 100)
+                == CommittedOffset(offset: 100, metadata: "m"))
         #expect(replaces(50, nil) && replaces(60, 50) && replaces(10, 50, copied: 50))
         #expect(!replaces(50, 50, copied: 50) && !replaces(10, 50) && !replaces(10, 50, copied: 40))
     }

@@ -12,6 +12,7 @@ package struct AdminClient: ClientMachine, Sendable {
     }
     package var cluster: Cluster
     private var answers: [Int: Result<Answer, ClientError>] = [:]
+    private var abandoned: Set<Int> = []
     private var lastToken = 0
 
     package init(_ settings: Cluster.Settings) { cluster = Cluster(settings) }
@@ -33,6 +34,11 @@ package struct AdminClient: ClientMachine, Sendable {
         answers.removeValue(forKey: token)
     }
 
+    /// Discards the response when it arrives.
+    package mutating func abandon(_ token: Int) { if take(token) == nil { abandoned.insert(token) } }
+
+    package var hasAbandonedRequests: Bool { !abandoned.isEmpty }
+
     package mutating func step(_ event: LinkEvent, at now: Instant) -> [LinkEffect] {
         cluster.step(event, at: now)
         return drain(at: now)
@@ -49,6 +55,7 @@ package struct AdminClient: ClientMachine, Sendable {
     private mutating func drain(at now: Instant) -> [LinkEffect] {
         let effects = cluster.takeEffects(at: now)
         for failure in cluster.takeFailures() { answers[failure.token] = .failure(failure.error) }
+        for token in abandoned where take(token) != nil { abandoned.remove(token) }
         return effects
     }
 }

@@ -1,3 +1,4 @@
+import Client
 package import Messages
 package import Vocabulary
 
@@ -56,22 +57,8 @@ package enum AdminRequests {
         return request
     }
 
-    /// - Parameter replicas: nil takes back what is going on.
-    package static func reassign(_ topic: String, _ partitions: [Int32], to replicas: [Int32]?) -> AlterPartitionReassignmentsRequest {
-        var moves = AlterPartitionReassignmentsRequest.ReassignableTopic()
-        moves.name = topic
-        moves.partitions = partitions.map { index in
-            var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
-            partition.partitionIndex = index
-            partition.replicas = replicas
-            return partition
-        }
-        var request = AlterPartitionReassignmentsRequest()
-        request.topics = [moves]
-        return request
-    }
-
-    package static func reassign(_ moves: [(topic: String, partition: Int32, replicas: [Int32])]) -> AlterPartitionReassignmentsRequest {
+    /// - Parameter moves: nil replicas cancel a reassignment.
+    package static func reassign(_ moves: [(topic: String, partition: Int32, replicas: [Int32]?)]) -> AlterPartitionReassignmentsRequest {
         var request = AlterPartitionReassignmentsRequest()
         request.topics = Dictionary(grouping: moves, by: \.topic).sorted { $0.key < $1.key }.map { name, moves in
             var topic = AlterPartitionReassignmentsRequest.ReassignableTopic()
@@ -102,6 +89,48 @@ package enum AdminRequests {
         return request
     }
 
+    /// Never creates a topic.
+    /// - Parameter names: nil for all.
+    package static func metadata(of names: [String]?) -> MetadataRequest {
+        var request = MetadataRequest()
+        // Versions before 4 cannot turn it off, which matters only for named topics.
+        request.allowAutoTopicCreation = names?.isEmpty != false
+        request.topics = names?.map { name in
+            var topic = MetadataRequest.MetadataRequestTopic()
+            topic.name = name
+            return topic
+        }
+        return request
+    }
+
+    /// - Parameter places: nil for all.
+    package static func describeLogDirs(of places: [TopicPartition]?) -> DescribeLogDirsRequest {
+        var request = DescribeLogDirsRequest()
+        request.topics = places?.byTopic.map { name, places in
+            var topic = DescribeLogDirsRequest.DescribableLogDirTopic()
+            (topic.topic, topic.partitions) = (name, places.map(\.partition))
+            return topic
+        }
+        return request
+    }
+
+    /// Without a session or a wait. It names its topics, which versions up to 12 do.
+    package static func fetch(_ offsets: [TopicPartition: Int64], partitionBytesMax: Int32) -> FetchRequest {
+        var request = FetchRequest()
+        (request.replicaId, request.sessionEpoch, request.maxWaitMs, request.maxBytes) = (-1, -1, 0, 8 << 20)
+        request.topics = offsets.keys.byTopic.map { name, places in
+            var topic = FetchRequest.FetchTopic()
+            topic.topic = name
+            topic.partitions = places.map { place in
+                var part = FetchRequest.FetchPartition()
+                (part.partition, part.fetchOffset, part.partitionMaxBytes) = (place.partition, offsets[place]!, partitionBytesMax)
+                return part
+            }
+            return topic
+        }
+        return request
+    }
+
     package static func elect(_ topics: [(name: String, partitions: Int)], unclean: Bool) -> ElectLeadersRequest {
         var request = ElectLeadersRequest()
         request.electionType = unclean ? 1 : 0
@@ -114,15 +143,17 @@ package enum AdminRequests {
         return request
     }
 
-    package static func describeTopicConfigs(_ names: [String]) -> DescribeConfigsRequest { describeConfigs(topicResource, names) }
+    package static func describeTopicConfigs(_ names: [String], keys: [String]? = nil) -> DescribeConfigsRequest {
+        describeConfigs(topicResource, names, keys: keys)
+    }
 
-    package static func describeConfigs(_ type: Int8, _ names: [String]) -> DescribeConfigsRequest {
+    package static func describeConfigs(_ type: Int8, _ names: [String], keys: [String]? = nil) -> DescribeConfigsRequest {
         var request = DescribeConfigsRequest()
         request.resources = names.map { name in
             var resource = DescribeConfigsRequest.DescribeConfigsResource()
             resource.resourceType = type
             resource.resourceName = name
-            resource.configurationKeys = nil
+            resource.configurationKeys = keys
             return resource
         }
         return request
@@ -134,17 +165,11 @@ package enum AdminRequests {
         alterConfigs(topicResource, name, set: set, delete: delete)
     }
 
-    package static func alterBrokerConfigs(
-        _ id: Int32, set: [(name: String, value: String)], delete: [String]
-    ) -> IncrementalAlterConfigsRequest {
-        alterConfigs(brokerResource, String(id), set: set, delete: delete)
-    }
-
     package static func alterGroupConfigs(_ group: String, set: [(name: String, value: String)]) -> IncrementalAlterConfigsRequest {
         alterConfigs(groupResource, group, set: set, delete: [])
     }
 
-    package static func alterShareGroupOffsets(of group: String, to offsets: [(TopicPartition, Int64)]) -> AlterShareGroupOffsetsRequest {
+    static func alterShareGroupOffsets(of group: String, to offsets: [(TopicPartition, Int64)]) -> AlterShareGroupOffsetsRequest {
         var request = AlterShareGroupOffsetsRequest()
         request.groupId = group
         request.topics = Dictionary(grouping: offsets, by: \.0.topic).sorted { $0.key < $1.key }.map { name, offsets in
@@ -161,7 +186,7 @@ package enum AdminRequests {
     }
 
     /// Sets some configurations and takes others back to their defaults, leaving the rest alone (KIP-339).
-    static func alterConfigs(
+    package static func alterConfigs(
         _ type: Int8, _ name: String, set: [(name: String, value: String)], delete: [String]
     ) -> IncrementalAlterConfigsRequest {
         var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()
@@ -182,5 +207,12 @@ package enum AdminRequests {
         config.configOperation = operation
         config.value = value
         return config
+    }
+}
+
+extension Array {
+    /// For limiting the size of a request.
+    package func chunks(of size: Int) -> [[Element]] {
+        stride(from: 0, to: count, by: size).map { Array(self[$0..<Swift.min(count, $0 + size)]) }
     }
 }

@@ -1,4 +1,5 @@
-package import Messages
+import Client
+import Messages
 package import Vocabulary
 
 /// A share group's progress in one partition, or the sum of several.
@@ -57,22 +58,10 @@ package struct QueuePartition {
     package let lag: Int64?
     /// Nil if the partition's leader did not respond, or the broker is not Needletail.
     package let counts: QueueCounts?
-
-    package static func request(for groups: [String]) -> DescribeShareGroupOffsetsRequest {
-        var request = DescribeShareGroupOffsetsRequest()
-        request.includeCounts = true
-        request.groups = groups.map { id in
-            var group = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
-            (group.groupId, group.topics) = (id, nil)
-            return group
-        }
-        return request
-    }
+    package let error: ErrorCode
 
     /// Sorted.
-    package static func all(
-        in group: DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
-    )
+    static func all(in group: DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup)
         -> [QueuePartition]
     {
         func known(_ value: Int64) -> Int64? { value < 0 ? nil : value }
@@ -86,7 +75,7 @@ package struct QueuePartition {
                     place: TopicPartition(topic: topic.topicName, partition: part.partitionIndex),
                     startOffset: known(part.startOffset), endOffset: known(part.endOffset),
                     lag: known(part.lag),
-                    counts: part.endOffset < 0 ? nil : counts)
+                    counts: part.endOffset < 0 ? nil : counts, error: .of(part.errorCode))
             }
         }.sorted { $0.place < $1.place }
     }

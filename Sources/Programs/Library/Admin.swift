@@ -114,10 +114,8 @@ public final class Admin: Sendable {
     /// Returns a topic's configs, including the defaults.
     public func configs(ofTopic topic: String) async throws -> [String: String] {
         try await run(about: topic) { connection in
-            try connection.call(AdminRequests.describeTopicConfigs([topic])).results.reduce(into: [:]) {
-                values, result in
-                try ClientError.check(result.errorCode, result.errorMessage)
-                for config in result.configs { values[config.name] = config.value }
+            try connection.configs(AdminRequests.topicResource, topic).reduce(into: [:]) {
+                $0[$1.name] = $1.value
             }
         }
     }

@@ -56,21 +56,6 @@ package enum MirrorRequests {
         }
     }
 
-    /// Reads the one batch at or after `offset`: a broker returns the first batch whatever the size limit (KIP-74).
-    package static func fetchBatch(of place: TopicPartition, at offset: Int64, isCommittedOnly: Bool)
-        -> MessageCall<FetchRequest>
-    {
-        var (request, topic) = (FetchRequest(), FetchRequest.FetchTopic())
-        var partition = FetchRequest.FetchPartition()
-        (partition.partition, partition.fetchOffset, partition.partitionMaxBytes) = (
-            place.partition, offset, 1
-        )
-        (topic.topic, topic.partitions) = (place.topic, [partition])
-        (request.replicaId, request.isolationLevel, request.sessionEpoch) = (-1, isCommittedOnly ? 1 : 0, -1)
-        (request.maxWaitMs, request.minBytes, request.maxBytes, request.topics) = (0, 0, 1, [topic])
-        return MessageCall(request, versionMin: 4, versionMax: 12)
-    }
-
     package static func produce(
         _ runs: [(topic: String, id: TopicID, partition: Int32, bytes: [UInt8])], timeoutMs: Int64
     )

@@ -1,7 +1,6 @@
 import Admin
 import Client
 import CommandSupport
-import Messages
 import Metadata
 import MirrorCopy
 import SecurityAdmin
@@ -43,15 +42,10 @@ final class MirrorACLs {
         for bindings in missing.sorted(by: { $0.permission == .deny && $1.permission != .deny }).chunks(
             of: 5000)
         {
-            for result in try target.call(ACLOperations.creation(of: bindings), versions: 1...3).results {
-                try require(result.errorCode, result.errorMessage, target, needs: "alter")
-            }
+            try change { try $0.create(bindings) }
         }
         for bindings in (copied ?? []).subtracting(wanted).sorted().chunks(of: 500) {
-            let request = ACLOperations.deletion(of: bindings.map { ACLFilter(exactly: $0) })
-            for result in try target.call(request, versions: 1...3).filterResults {
-                try require(result.errorCode, result.errorMessage, target, needs: "alter")
-            }
+            try change { try $0.delete(bindings.map { ACLFilter(exactly: $0) }) }
         }
         copied = wanted
         return missing.count
@@ -86,51 +80,42 @@ final class MirrorACLs {
     /// - Parameter isQuiet: does not warn of the ACLs that it leaves out.
     /// - Returns: nil if the cluster has no authorizer.
     private func describe(_ cluster: MirrorCluster, isQuiet: Bool = false) throws -> Set<ACLBinding>? {
-        let any: Int8 = 1
-        var request = DescribeAclsRequest()
-        (request.resourceTypeFilter, request.patternTypeFilter, request.operation, request.permissionType) = (
-            any, any, any, any
-        )
-        (request.resourceNameFilter, request.principalFilter, request.hostFilter) = (nil, nil, nil)
-        let response = try cluster.call(request, versions: 1...3)
-        if response.errorCode == ErrorCode.securityDisabled.rawValue { return nil }
-        try require(response.errorCode, response.errorMessage, cluster, needs: "describe")
-        var found: Set<ACLBinding> = []
-        func skip(_ message: String) { if !isQuiet { report.notCopied(message) } }
-        for resource in response.resources {
-            for acl in resource.acls {
-                guard let type = ACLResourceType(rawValue: resource.resourceType),
-                    let pattern = ACLPatternType(rawValue: resource.patternType),
-                    let operation = ACLOperation(rawValue: acl.operation),
-                    let permission = ACLPermission(rawValue: acl.permissionType)
-                else {
-                    skip(
-                        "an ACL of \(acl.principal) for '\(resource.resourceName)' has a vendor's own type, and is not copied"
-                    )
-                    continue
-                }
-                // Kafka stores such a host, but compares it with a client's address as text.
-                guard acl.host == ACLBinding.anyHost || isIPAddress(acl.host) else {
-                    skip(
-                        "an ACL of \(acl.principal) for '\(resource.resourceName)' is not copied, because its host "
-                            + "'\(acl.host)' is not one IP address and would never match")
-                    continue
-                }
-                found.insert(
-                    ACLBinding(
-                        resourceType: type, resourceName: resource.resourceName.exact, patternType: pattern,
-                        principal: acl.principal.exact,
-                        host: acl.host, operation: operation, permission: permission))
+        func skip(_ principal: String, _ resource: String, _ reason: String) {
+            if !isQuiet { report.notCopied("an ACL of \(principal) for '\(resource)' \(reason)") }
+        }
+        let found = try run(cluster, needs: "describe") { operations in
+            try operations.describe([ACLFilter()]) {
+                skip($0.principal, $0.resourceName, "has a vendor's own type, and is not copied")
             }
         }
-        return found
+        return found?.reduce(into: Set<ACLBinding>()) { usable, acl in
+            // Kafka stores such a host, but compares it with a client's address as text.
+            guard acl.host == ACLBinding.anyHost || isIPAddress(acl.host) else {
+                return skip(
+                    acl.principal.text, acl.resourceName.text,
+                    "is not copied, because its host '\(acl.host)' is not one IP address and would never match"
+                )
+            }
+            usable.insert(acl)
+        }
     }
 
-    private func require(_ code: Int16, _ message: String?, _ cluster: MirrorCluster, needs operation: String)
-        throws
-    {
-        if code == 0 { return }
-        let problem = brokerProblem(.of(code), message, needs: "\(operation) on the cluster")
-        throw MirrorError("\(cluster.side.rawValue): cannot copy ACLs: \(problem); or pass --no-acls")
+    private func change(_ body: (ACLOperations) throws -> ACLOperations.Outcome) throws {
+        try run(target, needs: "alter") {
+            if let (code, message) = try body($0).refusals.first { throw ClientError.broker(code, message) }
+        }
+    }
+
+    private func run<Value>(
+        _ cluster: MirrorCluster, needs operation: String, _ body: (ACLOperations) throws -> Value
+    ) throws -> Value {
+        try cluster.retrying {
+            do {
+                return try body(ACLOperations(cluster.connection))
+            } catch ClientError.broker(let code, let message) where !code.isRetriable {
+                let problem = brokerProblem(code, message, needs: "\(operation) on the cluster")
+                throw MirrorError("\(cluster.side.rawValue): cannot copy ACLs: \(problem); or pass --no-acls")
+            }
+        }
     }
 }

@@ -18,50 +18,37 @@ struct MirrorCluster {
 
     let link: MirrorLink
     let side: MirrorCopier.Side
+    /// Makes one attempt, so that `retrying` also repeats the checks before a request.
+    let connection: MirrorConnection
+    private let retryingConnection: MirrorConnection
 
     /// Keeps a response about many topics or groups small.
     static let itemsPerRequest: Int = 200
 
-    private var connection: MirrorConnection { MirrorConnection(link, side) }
+    init(link: MirrorLink, side: MirrorCopier.Side) {
+        (self.link, self.side, connection) = (link, side, MirrorConnection(link, side, retryMs: 0))
+        retryingConnection = MirrorConnection(link, side, retryMs: link.timeoutMs)
+    }
+
+    var groups: GroupOperations { GroupOperations(connection) }
 
     /// Repeats `body` while it fails in a way that passes, up to the request timeout.
-    func retrying<Value>(_ body: () throws -> Value) throws -> Value {
-        do { return try connection.retrying(body) } catch let error as ClientError {
-            throw MirrorError(error, at: side)
+    func retrying<Value>(needs permission: String? = nil, _ body: () throws -> Value) throws -> Value {
+        do { return try retryingConnection.retrying(body) } catch let error as ClientError {
+            throw MirrorError(error, at: side, needs: permission)
         }
     }
 
-    /// One attempt each. A failure is a `ClientError`.
-    func attempt<Request: RequestMessage>(_ calls: [(MessageCall<Request>, Cluster.Target)]) throws
-        -> [Result<Request.Response, ClientError>]
-    {
-        try connection.exchange(calls, withinMs: nil)
-    }
-
-    func call<Request: RequestMessage>(
-        _ request: Request, to route: AdminRoute = .controller,
-        versions: ClosedRange<Int16> = 0...Int16.max
-    )
+    func call<Request: RequestMessage>(_ request: Request, versions: ClosedRange<Int16> = 0...Int16.max)
         throws -> Request.Response
     {
         try retrying {
-            try connection.call(
-                request, to: route, versionMin: versions.lowerBound, versionMax: versions.upperBound)
+            try retryingConnection.call(
+                request, versionMin: versions.lowerBound, versionMax: versions.upperBound)
         }
     }
 
-    func coordinator(of group: String) throws -> BrokerID {
-        try connection.coordinator(of: group.exact)
-    }
-
-    /// All topics, without those that earlier responses had.
-    func metadata() throws -> ClusterView {
-        var request = MetadataRequest()
-        request.topics = nil
-        var view = ClusterView()
-        view.apply(try call(request, versions: 2...12))
-        return view
-    }
+    func metadata() throws -> ClusterView { try retrying { try connection.refresh(topics: nil) } }
 
     /// A topic that has just been deleted has no entry.
     func configs(of topics: [String]) throws -> [ExactText: [String: Config]] {
@@ -92,23 +79,13 @@ struct MirrorCluster {
         -> [TopicPartition: Int64]
     {
         try retrying {
-            let calls = try byLeader(places, metadata()).map {
-                (MirrorRequests.listOffsets($0.value, at: timestamp), Cluster.Target.broker($0.key))
+            _ = try byLeader(places, metadata())
+            let results = try OffsetOperations(connection).list(places, at: timestamp)
+            return try results.reduce(into: [:]) { found, entry in
+                let offset = try entry.value.mapError { $0.about("\(entry.key)") }.get().offset
+                if offset < 0 { throw ClientError.broker(.offsetNotAvailable, "\(entry.key)") }
+                found[entry.key] = offset
             }
-            var found: [TopicPartition: Int64] = [:]
-            for topic in try attempt(calls).flatMap({ try $0.get().topics }) {
-                for part in topic.partitions {
-                    let place = TopicPartition(topic: topic.name, partition: part.partitionIndex)
-                    guard part.errorCode == 0 else {
-                        throw ClientError.broker(.of(part.errorCode), "\(place)")
-                    }
-                    found[place] = part.offset
-                }
-            }
-            if let missing = places.first(where: { found[$0] ?? -1 < 0 }) {
-                throw ClientError.broker(.offsetNotAvailable, "\(missing)")
-            }
-            return found
         }
     }
 
@@ -121,8 +98,9 @@ struct MirrorCluster {
     }
 }
 
-extension Array {
-    func chunks(of size: Int) -> [[Element]] {
-        stride(from: 0, to: count, by: size).map { Array(self[$0..<Swift.min(count, $0 + size)]) }
+extension ClientError {
+    /// Names the subject of a broker's refusal.
+    func about(_ subject: String) -> ClientError {
+        if case .broker(let code, _) = self { .broker(code, subject) } else { self }
     }
 }

@@ -2,32 +2,41 @@ import Admin
 import Client
 import ClientRuntime
 import CommandSupport
+import Messages
 import MirrorCopy
 import Vocabulary
 import Wire
 
 /// Runs the admin operations on one side of a mirror, while the link keeps copying.
-final class MirrorConnection: AdminConnection {
+final class MirrorConnection: MetadataConnection {
     var coordinators: [AdminRoute: BrokerID]? = [:]
     /// The mirror must notice a topic that another client has created, so no repeated change counts as its own.
     let lostRequestCount: Int = 0
+    let retryMs: Int64
+    /// As of the last `refresh`, without the topics that earlier responses had.
+    private(set) var view: ClusterView = ClusterView()
     private let link: MirrorLink
     private let side: MirrorCopier.Side
 
-    init(_ link: MirrorLink, _ side: MirrorCopier.Side) { (self.link, self.side) = (link, side) }
+    init(_ link: MirrorLink, _ side: MirrorCopier.Side, retryMs: Int64) {
+        (self.link, self.side, self.retryMs) = (link, side, retryMs)
+    }
 
-    var retryMs: Int64 { link.timeoutMs }
     var currentTime: Instant { now() }
-    var runningBrokers: [BrokerID] { link.view(of: side).brokers.keys.sorted() }
 
-    func leader(of place: TopicPartition) -> BrokerID { link.view(of: side)[place]?.leader ?? .none }
+    @discardableResult
+    func refresh(topics: [String]?) throws -> ClusterView {
+        let response = try call(
+            AdminRequests.metadata(of: topics), versionMin: topics?.isEmpty == false ? 4 : 2, versionMax: 12)
+        view = ClusterView()
+        view.apply(response)
+        return view
+    }
 
     func exchange<Request: RequestMessage>(
         _ calls: [(MessageCall<Request>, Cluster.Target)], withinMs: Int64?
     ) throws -> [Result<Request.Response, ClientError>] {
-        try link.send(calls.map { ($0.0, $0.1) }, at: side).map { result in
-            Result { () throws(ClientError) in try result.get().read(as: Request.Response.self) }
-        }
+        try link.send(calls, at: side)
     }
 
     func prepareRetry() throws {

@@ -4,6 +4,7 @@ import CommandSupport
 import Messages
 import Metadata
 import MirrorCopy
+import SecurityAdmin
 import Vocabulary
 
 /// Names what a mirror cannot see or cannot copy. These are only warnings, because a correct move can have any of them.
@@ -45,34 +46,25 @@ struct MirrorCoverage {
     }
 
     private func isHiddenTopic(_ name: String) throws -> Bool {
-        var (request, topic) = (MetadataRequest(), MetadataRequest.MetadataRequestTopic())
-        topic.name = name
-        (request.topics, request.allowAutoTopicCreation) = ([topic], false)
-        return try source.call(request, versions: 4...12).topics.first?.errorCode
-            == ErrorCode.topicAuthorizationFailed.rawValue
+        let view = try source.retrying { try source.connection.refresh(topics: [name]) }
+        return view.topics[name]?.error == .topicAuthorizationFailed
     }
 
     /// Any broker will do: it checks the permission before it says that it is not the coordinator.
     private func isHiddenGroup(_ name: String) throws -> Bool {
         var request = OffsetFetchRequest()
         (request.groupId, request.topics) = (name, [])
-        let call = MessageCall(request, versionMin: 2, versionMax: 7)
-        return try source.retrying { try source.attempt([(call, .controller)])[0].get() }.errorCode
+        return try source.retrying { try source.connection.call(request, versionMin: 2, versionMax: 7) }
+            .errorCode
             == ErrorCode.groupAuthorizationFailed.rawValue
     }
 
     /// Their passwords cannot be read.
     func checkUsers() throws {
         func users(_ cluster: MirrorCluster) throws -> Set<ExactText> {
-            var request = DescribeUserScramCredentialsRequest()
-            request.users = nil
-            let response = try cluster.call(request)
-            guard response.errorCode == 0 else {
-                let problem = brokerProblem(
-                    .of(response.errorCode), response.errorMessage, needs: "describe on the cluster")
-                throw MirrorError("\(cluster.side.rawValue): \(problem)")
+            try cluster.retrying(needs: "describe on the cluster") {
+                Set(try UserOperations(cluster.connection).list().map(\.name.exact))
             }
-            return Set(response.results.filter { $0.errorCode == 0 }.map(\.user.exact))
         }
         try report.tolerating("SCRAM users were not compared") {
             let wanted = try users(source)

@@ -8,7 +8,7 @@ import Vocabulary
 
 /// Copies committed offsets.
 final class MirrorGroups {
-    typealias Offsets = [TopicPartition: MirroredOffset]
+    typealias Offsets = GroupOperations.Offsets
 
     struct Group {
         let name: String
@@ -20,12 +20,6 @@ final class MirrorGroups {
         var aheadOnTarget: [TopicPartition] = []
         /// Why the target's offsets are not up to date.
         var problem: String?
-    }
-
-    private struct Listed {
-        let coordinator: BrokerID
-        let hasMembers: Bool
-        let wasJoined: Bool
     }
 
     private let source: MirrorCluster
@@ -61,14 +55,13 @@ final class MirrorGroups {
         for names in atSource.keys.sorted().chunks(of: MirrorCluster.itemsPerRequest) {
             // The target is read first, to keep the time between reading the source and committing short.
             let known = names.filter { atTarget[$0] != nil }
-            let current = Dictionary(
-                uniqueKeysWithValues: zip(known, try offsets(of: known, target, atTarget, isStable: false)))
-            let wanted = try offsets(of: names, source, atSource, isStable: isFinal)
+            let current = try offsets(of: known, target, isStable: false)
+            let wanted = try offsets(of: names, source, isStable: isFinal)
             var commits: [(group: Int, offsets: Offsets)] = []
-            for (name, all) in zip(names, wanted) {
+            for (name, all) in wanted.sorted(by: { $0.key < $1.key }) {
                 var group = Group(
-                    name: name.text, hasMembersAtSource: atSource[name]!.hasMembers,
-                    wasJoinedOnTarget: atTarget[name]?.wasJoined ?? false,
+                    name: name.text, hasMembersAtSource: Self.hasMembers(atSource[name]!),
+                    wasJoinedOnTarget: atTarget[name]?.protocolType.isEmpty == false,
                     offsets: all.filter { ends[$0.key] != nil })
                 if group.offsets.isEmpty { continue }
                 var changes: Offsets = [:]
@@ -89,7 +82,7 @@ final class MirrorGroups {
                 groups.append(group)
             }
             let outcomes = try commit(
-                commits.map { (groups[$0.group].name, $0.offsets) }, atTarget, mayExpire: !isFinal)
+                commits.map { (groups[$0.group].name, $0.offsets) }, mayExpire: !isFinal)
             for (index, code) in outcomes {
                 let (group, offsets) = commits[index]
                 groups[group].problem = Self.problem(code)
@@ -103,14 +96,9 @@ final class MirrorGroups {
     func positions(at side: MirrorCopier.Side) throws -> MirrorComparison.Positions {
         let cluster = side == .source ? source : target
         if side == .source { try requireCoordinators() }
-        let listed = try list(cluster)
-        var found: MirrorComparison.Positions = [:]
-        for names in listed.keys.sorted().chunks(of: MirrorCluster.itemsPerRequest) {
-            for (name, all) in zip(names, try offsets(of: names, cluster, listed, isStable: false)) {
-                found[name] = all
-            }
+        return try list(cluster).keys.sorted().chunks(of: MirrorCluster.itemsPerRequest).reduce(into: [:]) {
+            $0.merge(try offsets(of: $1, cluster, isStable: false)) { $1 }
         }
-        return found
     }
 
     /// ListGroups silently omits the groups whose coordinator is missing.
@@ -125,117 +113,68 @@ final class MirrorGroups {
         }
     }
 
-    private func list(_ cluster: MirrorCluster) throws -> [ExactText: Listed] {
-        try cluster.retrying {
-            var request = MetadataRequest()
-            request.topics = []
-            let brokers = try cluster.call(request, versions: 2...12).brokers.map { BrokerID($0.nodeId) }
-            var found: [ExactText: Listed] = [:]
-            var shared: [(name: String, hasMembers: Bool)] = []
-            for (broker, result) in zip(
-                brokers, try cluster.attempt(brokers.map { (MessageCall(ListGroupsRequest()), .broker($0)) }))
-            {
-                let response = try result.get()
-                guard response.errorCode == 0 else { throw ClientError.broker(.of(response.errorCode), nil) }
-                for group in response.groups where filter.selects(group.groupId) {
-                    let hasMembers = !["", "Empty", "Dead"].contains(group.groupState)
-                    if cluster.side == .source, group.groupState.isEmpty { hidesMembers = true }
-                    // Share groups keep their positions elsewhere.
-                    if group.groupType.lowercased() == "share" {
-                        shared.append((group.groupId, hasMembers))
-                        continue
-                    }
-                    found[group.groupId.exact] = Listed(
-                        coordinator: broker, hasMembers: hasMembers,
-                        wasJoined: !group.protocolType.isEmpty)
-                }
-            }
-            if cluster.side == .source { shareGroups = shared.sorted { $0.name.exact < $1.name.exact } }
-            return found
-        }
+    private static func hasMembers(_ group: GroupOperations.Listed) -> Bool {
+        !["", "Empty", "Dead"].contains(group.state)
     }
 
-    private func offsets(
-        of groups: [ExactText], _ cluster: MirrorCluster, _ listed: [ExactText: Listed], isStable: Bool
-    ) throws -> [Offsets] {
-        var found: [ExactText: Offsets] = [:]
-        var isRetry = false
-        try cluster.retrying {
-            defer { isRetry = true }
-            let open = groups.filter { found[$0] == nil }
-            let calls = try open.map { group in
-                var request = OffsetFetchRequest()
-                (request.groupId, request.topics, request.requireStable) = (group.text, nil, isStable)
-                let broker = isRetry ? try cluster.coordinator(of: group.text) : listed[group]!.coordinator
-                let call = MessageCall(request, versionMin: 2, versionMax: 7) { request, version in
-                    if version < 7 { request.requireStable = false }
-                }
-                return (call, Cluster.Target.broker(broker))
-            }
-            for (group, result) in zip(open, try cluster.attempt(calls)) {
-                found[group] = try Self.offsets(in: result.get(), of: group.text)
-            }
+    /// Without the share groups, which keep their positions elsewhere.
+    private func list(_ cluster: MirrorCluster) throws -> [ExactText: GroupOperations.Listed] {
+        let all = try cluster.retrying {
+            try cluster.connection.refresh(topics: [])
+            return try cluster.groups.list().filter { filter.selects($0.id) }
         }
-        return groups.map { found[$0]! }
+        cluster.connection.coordinators = Dictionary(
+            all.map { (AdminRoute.group($0.id.exact), $0.coordinator) }
+        ) { $1 }
+        if cluster.side == .source {
+            hidesMembers = hidesMembers || all.contains { $0.state.isEmpty }
+            shareGroups = all.filter { $0.type == "share" }.map { ($0.id, Self.hasMembers($0)) }
+        }
+        return Dictionary(all.filter { $0.type != "share" }.map { ($0.id.exact, $0) }) { $1 }
     }
 
-    private static func offsets(in response: OffsetFetchResponse, of group: String) throws(ClientError)
-        -> Offsets
+    private func offsets(of groups: [ExactText], _ cluster: MirrorCluster, isStable: Bool) throws
+        -> [ExactText: Offsets]
     {
-        if response.errorCode == ErrorCode.groupIdNotFound.rawValue { return [:] }
-        guard response.errorCode == 0 else { throw .broker(.of(response.errorCode), "group \(group)") }
-        var offsets: Offsets = [:]
-        for topic in response.topics {
-            for part in topic.partitions {
-                if part.errorCode == ErrorCode.unstableOffsetCommit.rawValue {
-                    throw .broker(
+        var found: [ExactText: Offsets] = [:]
+        try cluster.retrying {
+            let open = groups.filter { found[$0] == nil }.map(\.text)
+            let results = try cluster.groups.offsets(of: open, isStable: isStable)
+            for group in open {
+                switch results[group] ?? .failure(.malformed("no offsets of group \(group)")) {
+                case .success(let offsets): found[group] = offsets
+                case .failure(.broker(.groupIdNotFound, _)): found[group] = [:]
+                case .failure(.broker(.unstableOffsetCommit, _)):
+                    throw ClientError.broker(
                         .coordinatorLoadInProgress,
                         "an open transaction has offsets of group \(group); stop its producer")
+                case .failure(let error): throw error.about("group \(group)")
                 }
-                guard part.errorCode == 0, part.committedOffset >= 0 else { continue }
-                offsets[TopicPartition(topic: topic.name, partition: part.partitionIndex)] = MirroredOffset(
-                    offset: part.committedOffset,
-                    metadata: part.metadata ?? "")
             }
         }
-        return offsets
+        return found
     }
 
     /// - Parameter mayExpire: gives up on offsets that have become stale; the next pass reads them again.
     /// - Returns: the outcome of each commit that was sent, by its index.
     private func commit(
-        _ commits: [(group: String, offsets: Offsets)], _ listed: [ExactText: Listed], mayExpire: Bool
+        _ commits: [(group: String, offsets: Offsets)], mayExpire: Bool
     ) throws -> [Int: ErrorCode] {
         let expiry = mayExpire ? now().adding(milliseconds: Self.staleAfterMs) : .distantFuture
         var outcomes: [Int: ErrorCode] = [:]
-        var isRetry = false
         try target.retrying {
-            defer { isRetry = true }
             // Groups that the target knows need no lookup, so the others cannot make them expire.
-            for isListed in [true, false] {
-                let open = commits.indices.filter {
-                    outcomes[$0] == nil && (!isRetry && listed[commits[$0].group] != nil) == isListed
-                }
-                for indices in open.chunks(of: isListed ? open.count + 1 : 10) {
-                    let calls = try indices.map { index in
-                        let (group, offsets) = commits[index]
-                        let broker =
-                            isListed ? listed[group]!.coordinator : try target.coordinator(of: group)
-                        return (
-                            MessageCall(Self.request(group, offsets), versionMax: 8),
-                            Cluster.Target.broker(broker)
-                        )
-                    }
-                    if now() > expiry { return }
-                    for (index, result) in zip(indices, try target.attempt(calls)) {
-                        let code = ErrorCode.of(
-                            try result.get().topics.flatMap(\.partitions).first { $0.errorCode != 0 }?
-                                .errorCode ?? 0)
-                        if code.isRetriable {
-                            throw ClientError.broker(code, "group \(commits[index].group)")
-                        }
-                        outcomes[index] = code
-                    }
+            let open = Dictionary(grouping: commits.indices.filter { outcomes[$0] == nil }) {
+                target.connection.coordinators?[.group(commits[$0].group.exact)] != nil
+            }
+            let (known, unknown) = (open[true] ?? [], open[false] ?? [])
+            for indices in [known] + unknown.chunks(of: 10) {
+                for index in indices { try target.connection.coordinator(of: commits[index].group.exact) }
+                if now() > expiry { return }
+                for (index, results) in zip(indices, try target.groups.commit(indices.map { commits[$0] })) {
+                    let code = results.first { $0.error != .none }?.error ?? ErrorCode.none
+                    if code.isRetriable { throw ClientError.broker(code, "group \(commits[index].group)") }
+                    outcomes[index] = code
                 }
             }
         }
@@ -245,27 +184,9 @@ final class MirrorGroups {
     private static func problem(_ code: ErrorCode) -> String? {
         switch code {
         case .none: nil
-        case .unknownMemberId, .illegalGeneration, .rebalanceInProgress:
+        case .nonEmptyGroup, .rebalanceInProgress:
             "it has members on the target, so its offsets cannot be copied"
         default: brokerProblem(code, nil, needs: "read on the group and its topics")
         }
-    }
-
-    private static func request(_ group: String, _ offsets: Offsets) -> OffsetCommitRequest {
-        var request = OffsetCommitRequest()
-        request.groupId = group
-        request.topics = Dictionary(grouping: offsets, by: \.key.topic).map { name, entries in
-            var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
-            topic.name = name
-            topic.partitions = entries.map { place, offset in
-                var part = OffsetCommitRequest.OffsetCommitRequestPartition()
-                (part.partitionIndex, part.committedOffset, part.committedMetadata) = (
-                    place.partition, offset.offset, offset.metadata
-                )
-                return part
-            }
-            return topic
-        }
-        return request
     }
 }

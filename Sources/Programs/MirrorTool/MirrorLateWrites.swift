@@ -140,13 +140,16 @@ final class MirrorLateWrites {
     private func fetch(
         _ place: TopicPartition, of topic: MirrorInventory.Topic, at offset: Int64, _ cluster: MirrorCluster
     ) throws -> (chunk: FetchedChunk, stable: Int64) {
-        let call = MirrorRequests.fetchBatch(of: place, at: offset, isCommittedOnly: cluster.side == .source)
+        // A broker returns the first batch whatever the size limit (KIP-74).
+        var request = AdminRequests.fetch([place: offset], partitionBytesMax: 1)
+        request.isolationLevel = cluster.side == .source ? 1 : 0
         var leader = (cluster.side == .source ? topic.source : topic.target)?.partitions[Int(place.partition)]
             .leader
         return try cluster.retrying {
             let broker = try leader.take() ?? cluster.metadata()[place]?.leader ?? .none
             if broker == .none { throw ClientError.broker(.leaderNotAvailable, "\(place) has no leader") }
-            let response = try cluster.attempt([(call, .broker(broker))])[0].get()
+            let response = try cluster.connection.call(
+                request, to: .broker(broker), versionMin: 4, versionMax: 12)
             // A throttled response has no partitions.
             let empty = ClientError.broker(.offsetNotAvailable, "\(place)")
             guard let data = response.responses.first?.partitions.first else { throw empty }

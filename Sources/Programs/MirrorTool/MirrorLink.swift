@@ -6,6 +6,7 @@ import CommandSupport
 import MirrorCopy
 import TLS
 import Vocabulary
+import Wire
 
 /// A failure that ends a one-time command. A running mirror reports it and tries again.
 struct MirrorError: Error {
@@ -14,8 +15,9 @@ struct MirrorError: Error {
 
     init(_ message: String) { self.message = message }
 
-    init(_ error: ClientError, at side: MirrorCopier.Side) {
-        (message, isUnreachable) = ("\(side.rawValue): \(error.explained())", error.isRetriable)
+    init(_ error: ClientError, at side: MirrorCopier.Side, needs permission: String? = nil) {
+        message = "\(side.rawValue): \(error.explained(needs: permission))"
+        isUnreachable = error.isRetriable
     }
 
     var exitCode: ExitCode { isUnreachable ? Failure.unavailable(message) : Failure.failed(message) }
@@ -35,18 +37,18 @@ final class MirrorLink {
     let timeoutMs: Int64
     /// Called at least every 50 ms while the thread waits.
     var observer: ((MirrorCopier) -> Void)?
-    private let drivers: [Side: SocketDriver<AdminClient>]
+    private let drivers: [Side: AdminDriver]
     private var tokens: [MirrorCopier.Channel: Int] = [:]
     private var nextSchedule: Instant = now()
 
     /// - Parameter source: nil for a command that needs only the target.
     init(source: SourceOptions?, target: ConnectionOptions, bytesPerSecond: Int? = nil) throws {
-        func driver(_ settings: Cluster.Settings, _ tls: TLSContext?) -> SocketDriver<AdminClient> {
+        func driver(_ settings: Cluster.Settings, _ tls: TLSContext?) -> AdminDriver {
             SocketDriver([AdminClient(settings), AdminClient(settings)], tls: tls)
         }
         timeoutMs = target.requestTimeout
         let own = driver(try target.settings(clientID: Self.clientID), try target.config.load().kafkaTLS)
-        var drivers: [Side: SocketDriver<AdminClient>] = [.target: own]
+        var drivers: [Side: AdminDriver] = [.target: own]
         if let (settings, tls) = try source?.connection(clientID: Self.clientID, timeoutMs: timeoutMs) {
             drivers[.source] = driver(settings, tls)
             own.wake(for: drivers[.source]!)
@@ -85,24 +87,11 @@ final class MirrorLink {
     }
 
     /// Sends admin calls at once, and waits for all of them.
-    func send(_ calls: [(call: any ClientCall, to: Cluster.Target)], at side: Side) throws -> [Result<
-        AdminClient.Answer, ClientError
-    >] {
-        let driver = drivers[side]!
-        let tokens = driver.with(Self.admin) { client, now in
-            calls.map { client.ask($0.call, of: $0.to, at: now) }
-        }
-        var results: [Int: Result<AdminClient.Answer, ClientError>] = [:]
-        while true {
-            driver.with(Self.admin) { client, _ in
-                for token in tokens where results[token] == nil { results[token] = client.take(token) }
-            }
-            if results.count == tokens.count { return tokens.map { results[$0]! } }
-            try turn(until: .distantFuture)
-        }
+    func send<Response: Message>(_ calls: [(some ClientCall, Cluster.Target)], at side: Side) throws
+        -> [Result<Response, ClientError>]
+    {
+        try drivers[side]!.responses(to: calls, withinMs: nil, wait: turn)
     }
-
-    func view(of side: Side) -> ClusterView { drivers[side]!.machines[Self.admin].cluster.view }
 
     /// For after a broker has joined or moved.
     func refreshBrokers(at side: Side) { drivers[side]!.with(Self.admin) { client, _ in client.refresh() } }
@@ -130,7 +119,7 @@ final class MirrorLink {
         observer?(copier)
     }
 
-    private func schedule(_ source: SocketDriver<AdminClient>, _ target: SocketDriver<AdminClient>) {
+    private func schedule(_ source: AdminDriver, _ target: AdminDriver) {
         let calls = copier.calls(
             source: source.machines[Self.data].cluster.view, target: target.machines[Self.data].cluster.view,
             at: now())

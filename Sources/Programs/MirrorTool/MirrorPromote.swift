@@ -279,14 +279,12 @@ struct MirrorPromote: ParsableCommand {
                     (topic: $0.topic, id: ids[$0.topic]!, partition: $0.partition, bytes: probe.bytes)
                 }
                 return (
-                    call: MirrorRequests.produce(runs, timeoutMs: target.link.timeoutMs) as any ClientCall,
-                    to: Cluster.Target.broker(leader)
+                    MirrorRequests.produce(runs, timeoutMs: target.link.timeoutMs),
+                    Cluster.Target.broker(leader)
                 )
             }
-            for result in try target.link.send(calls, at: .target) {
-                let codes = try result.get().read(as: ProduceResponse.self).responses.flatMap(
-                    \.partitionResponses
-                ).map(\.errorCode)
+            for result: Result<ProduceResponse, ClientError> in try target.link.send(calls, at: .target) {
+                let codes = try result.get().responses.flatMap(\.partitionResponses).map(\.errorCode)
                 if codes.contains(ErrorCode.offsetOutOfRange.rawValue) {
                     throw ClientError.broker(
                         .leaderNotAvailable, "the topics are promoted, but a leader does not know it yet")

@@ -2,10 +2,8 @@ import Admin
 import Client
 import ClientRuntime
 import CommandSupport
-import Messages
 import MirrorCopy
 import Vocabulary
-import Wire
 
 /// Copies the positions of share groups. No API exposes the state of single tasks, so the target delivers
 /// everything from the oldest unfinished task on.
@@ -58,7 +56,7 @@ final class MirrorQueues {
         var found: MirrorComparison.Positions = [:]
         for (name, _) in groups.shareGroups {
             let starts = try partitions(of: name, side == .source ? source : target).compactMap { partition in
-                partition.startOffset.map { (partition.place, MirroredOffset(offset: $0)) }
+                partition.startOffset.map { (partition.place, CommittedOffset(offset: $0)) }
             }
             found[name.exact] = Dictionary(starts) { $1 }
         }
@@ -82,34 +80,23 @@ final class MirrorQueues {
     }
 
     private func setOffsets(of queue: Queue, to changes: [(TopicPartition, Int64)]) throws {
-        let request = AdminRequests.alterShareGroupOffsets(of: queue.name, to: changes)
         try target.retrying {
-            let response = try call(request, about: queue.name, target)
-            let results =
-                [(response.errorCode, response.errorMessage)]
-                + response.responses.flatMap(\.partitions).map { ($0.errorCode, $0.errorMessage) }
-            for (code, message) in results where code != 0 { throw ClientError.broker(.of(code), message) }
+            if let refusal = try target.groups.setOffsets(ofShareGroup: queue.name, to: changes) {
+                throw ClientError.broker(refusal.code, refusal.message)
+            }
         }
     }
 
     private func partitions(of group: String, _ cluster: MirrorCluster) throws -> [QueuePartition] {
         try cluster.retrying {
-            let response = try call(QueuePartition.request(for: [group]), about: group, cluster)
-            guard let found = response.groups.first, found.errorCode != ErrorCode.groupIdNotFound.rawValue
-            else { return [] }
+            let result = try cluster.groups.partitions(ofShareGroups: [group])[group]
+            if case .failure(.broker(.groupIdNotFound, _)) = result { return [] }
+            let partitions = try result?.mapError { $0.about("share group \(group)") }.get() ?? []
             // A partition with an error has no start offset, and would look unread.
-            for code in [found.errorCode] + found.topics.flatMap(\.partitions).map(\.errorCode)
-            where code != 0 && code != ErrorCode.unknownTopicOrPartition.rawValue {
-                throw ClientError.broker(.of(code), "share group \(group)")
+            for code in partitions.map(\.error) where code != .none && code != .unknownTopicOrPartition {
+                throw ClientError.broker(code, "share group \(group)")
             }
-            return QueuePartition.all(in: found)
+            return partitions
         }
-    }
-
-    private func call<Request: RequestMessage>(
-        _ request: Request, about group: String, _ cluster: MirrorCluster
-    ) throws -> Request.Response {
-        let coordinator = try cluster.coordinator(of: group)
-        return try cluster.attempt([(MessageCall(request), .broker(coordinator))])[0].get()
     }
 }

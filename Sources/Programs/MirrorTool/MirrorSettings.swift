@@ -5,6 +5,7 @@ import CommandSupport
 import Messages
 import Metadata
 import MirrorCopy
+import SecurityAdmin
 import Vocabulary
 
 /// Copies client quotas and group configs. Values that the target already has stay, and whatever cannot be copied
@@ -48,33 +49,23 @@ struct MirrorSettings {
                     if own.value != value.value { keep("\(value.key) of \(label)", "\(own.value)") }
                     continue
                 }
-                var (entry, change) = (
-                    AlterClientQuotasRequest.EntryData(), AlterClientQuotasRequest.OpData()
-                )
-                (change.key, change.value) = (value.key, value.value)
-                entry.ops = [change]
-                entry.entity = quota.entity.map { component in
-                    var copy = AlterClientQuotasRequest.EntityData()
-                    (copy.entityType, copy.entityName) = (component.entityType, component.entityName)
-                    return copy
-                }
-                var request = AlterClientQuotasRequest()
-                request.entries = [entry]
-                for result in try target.call(request).entries where result.errorCode != 0 {
-                    refused("\(value.key) of \(label)", result.errorCode, result.errorMessage)
+                try target.retrying {
+                    do {
+                        try QuotaOperations(target.connection).alter(
+                            quota.entity.map { ($0.entityType, $0.entityName) },
+                            to: [(value.key, value.value)])
+                    } catch ClientError.broker(let code, let message) where !code.isRetriable {
+                        refused("\(value.key) of \(label)", code.rawValue, message)
+                    }
                 }
             }
         }
     }
 
     private func quotas(_ cluster: MirrorCluster) throws -> [DescribeClientQuotasResponse.EntryData] {
-        let response = try cluster.call(DescribeClientQuotasRequest())
-        guard response.errorCode == 0 else {
-            let problem = brokerProblem(
-                .of(response.errorCode), response.errorMessage, needs: "describe-configs on the cluster")
-            throw MirrorError("\(cluster.side.rawValue): \(problem)")
+        try cluster.retrying(needs: "describe-configs on the cluster") {
+            try QuotaOperations(cluster.connection).entries(QuotaEntity(), exactly: false)
         }
-        return response.entries ?? []
     }
 
     private static func label(of quota: DescribeClientQuotasResponse.EntryData) -> String {
@@ -92,7 +83,7 @@ struct MirrorSettings {
         var names: [String] = []
         try report.tolerating("configs of groups that do not exist yet were not copied") {
             try source.retrying {
-                let result = try source.attempt([(call, .controller)])[0]
+                let result = try source.connection.exchange([(call, .controller)], withinMs: nil)[0]
                 if case .failure(.unsupported) = result { return }
                 let response = try result.get()
                 if response.errorCode != 0 { throw ClientError.broker(.of(response.errorCode), nil) }

@@ -207,34 +207,18 @@ final class MirrorTopics {
         }
         if due.isEmpty { return }
         try target.retrying {
-            let calls = try target.byLeader(Array(due.keys), target.metadata()).map { leader, places in
-                var request = DeleteRecordsRequest()
-                request.timeoutMs = Int32(clamping: target.link.timeoutMs / 2)
-                request.topics = Dictionary(grouping: places, by: \.topic).map { name, places in
-                    var topic = DeleteRecordsRequest.DeleteRecordsTopic()
-                    topic.name = name
-                    topic.partitions = places.map { place in
-                        var partition = DeleteRecordsRequest.DeleteRecordsPartition()
-                        (partition.partitionIndex, partition.offset) = (place.partition, due[place]!.offset)
-                        return partition
-                    }
-                    return topic
-                }
-                return (MessageCall(request), Cluster.Target.broker(leader))
-            }
-            for topic in try target.attempt(calls).flatMap({ try $0.get().topics }) {
-                for part in topic.partitions {
-                    let (place, code) = (
-                        TopicPartition(topic: topic.name, partition: part.partitionIndex),
-                        ErrorCode.of(part.errorCode)
-                    )
+            for (leader, places) in try target.byLeader(Array(due.keys), target.metadata()) {
+                let results = try OffsetOperations(target.connection).deleteRecords(
+                    before: places.map { ($0, due[$0]!.offset) }, at: leader,
+                    timeoutMs: target.link.timeoutMs / 2)
+                for (place, code) in results {
                     guard let (id, offset) = due[place] else { continue }
                     if code.isRetriable { throw ClientError.broker(code, "\(place)") }
                     if code == .none {
                         trimmed[id, default: [:]][place.partition] = offset
                     } else {
                         report.problem(
-                            "topic \(topic.name): cannot delete old records: \(brokerProblem(code, nil, needs: "delete on the topic"))"
+                            "topic \(place.topic): cannot delete old records: \(brokerProblem(code, nil, needs: "delete on the topic"))"
                         )
                     }
                 }

@@ -34,12 +34,7 @@ struct PartitionReader {
     }
 
     private func fetch(_ place: TopicPartition, from offset: Int64) throws -> FetchResponse.PartitionData {
-        var (request, topic, part) = (
-            FetchRequest(), FetchRequest.FetchTopic(), FetchRequest.FetchPartition()
-        )
-        (part.partition, part.fetchOffset, part.partitionMaxBytes) = (place.partition, offset, 256 << 10)
-        (topic.topic, topic.partitions) = (place.topic, [part])
-        (request.replicaId, request.maxWaitMs, request.sessionEpoch, request.topics) = (-1, 0, -1, [topic])
+        let request = AdminRequests.fetch([place: offset], partitionBytesMax: 256 << 10)
         let session = groups.session
         return try session.retrying {
             if session.view[place] == nil { try session.refresh(topics: [place.topic]) }

@@ -1,6 +1,6 @@
 package import Admin
 import Client
-package import Messages
+import Messages
 package import Metadata
 package import Vocabulary
 
@@ -17,6 +17,7 @@ package struct ACLOperations {
     /// A response has an ACL with a code that this version does not know.
     package struct UnknownTypeError: Error {
         package let resourceName: String
+        package let principal: String
     }
 
     /// The wire code for "any" in every enumerated field.
@@ -26,8 +27,11 @@ package struct ACLOperations {
 
     package init(_ connection: any AdminConnection) { self.connection = connection }
 
+    /// - Parameter unknown: returns to leave that ACL out.
     /// - Returns: nil if the cluster has no authorizer.
-    package func describe(_ filters: [ACLFilter]) throws -> [ACLBinding]? {
+    package func describe(_ filters: [ACLFilter], unknown: (UnknownTypeError) throws -> Void = { throw $0 })
+        throws -> [ACLBinding]?
+    {
         var found: Set<ACLBinding> = []
         for filter in filters {
             var request = DescribeAclsRequest()
@@ -43,17 +47,20 @@ package struct ACLOperations {
             try ClientError.check(response.errorCode, response.errorMessage)
             for resource in response.resources {
                 for acl in resource.acls {
-                    found.insert(
-                        try Self.binding(
-                            resource.resourceType, resource.resourceName, resource.patternType, acl.principal,
-                            acl.host, acl.operation, acl.permissionType))
+                    do {
+                        found.insert(
+                            try Self.binding(
+                                resource.resourceType, resource.resourceName, resource.patternType,
+                                acl.principal,
+                                acl.host, acl.operation, acl.permissionType))
+                    } catch let error as UnknownTypeError { try unknown(error) }
                 }
             }
         }
         return found.sorted()
     }
 
-    package static func creation(of bindings: [ACLBinding]) -> CreateAclsRequest {
+    package func create(_ bindings: [ACLBinding]) throws -> Outcome {
         var request = CreateAclsRequest()
         request.creations = bindings.map { binding in
             var creation = CreateAclsRequest.AclCreation()
@@ -66,11 +73,7 @@ package struct ACLOperations {
             creation.permissionType = binding.permission.rawValue
             return creation
         }
-        return request
-    }
-
-    package func create(_ bindings: [ACLBinding]) throws -> Outcome {
-        let response = try connection.call(Self.creation(of: bindings), versionMin: 1)
+        let response = try connection.call(request, versionMin: 1)
         var outcome = Outcome()
         for (binding, result) in zip(bindings, response.results) {
             if result.errorCode == 0 {
@@ -82,7 +85,7 @@ package struct ACLOperations {
         return outcome
     }
 
-    package static func deletion(of filters: [ACLFilter]) -> DeleteAclsRequest {
+    package func delete(_ filters: [ACLFilter]) throws -> Outcome {
         var request = DeleteAclsRequest()
         request.filters = filters.map { filter in
             var deletion = DeleteAclsRequest.DeleteAclsFilter()
@@ -95,11 +98,7 @@ package struct ACLOperations {
             deletion.permissionType = filter.permission?.rawValue ?? Self.anyCode
             return deletion
         }
-        return request
-    }
-
-    package func delete(_ filters: [ACLFilter]) throws -> Outcome {
-        let response = try connection.call(Self.deletion(of: filters), versionMin: 1)
+        let response = try connection.call(request, versionMin: 1)
         var removed: Set<ACLBinding> = []
         var refusals: [Refusal] = []
         for result in response.filterResults {
@@ -145,7 +144,7 @@ package struct ACLOperations {
             let operation = ACLOperation(rawValue: operation),
             let permission = ACLPermission(rawValue: permission)
         else {
-            throw UnknownTypeError(resourceName: name)
+            throw UnknownTypeError(resourceName: name, principal: principal)
         }
         return ACLBinding(
             resourceType: type, resourceName: name.exact, patternType: pattern, principal: principal.exact,

@@ -1,6 +1,6 @@
 package import Admin
 import Client
-import Messages
+package import Messages
 package import Metadata
 import Vocabulary
 
@@ -12,8 +12,10 @@ package struct QuotaOperations {
 
     package init(_ connection: any AdminConnection) { self.connection = connection }
 
-    /// - Parameter exactly: excludes entities that have further components.
-    package func describe(_ entity: QuotaEntity, exactly: Bool) throws -> [Entry] {
+    /// Includes the entity types and keys that this version does not know.
+    package func entries(_ entity: QuotaEntity, exactly: Bool) throws -> [DescribeClientQuotasResponse
+        .EntryData]
+    {
         var request = DescribeClientQuotasRequest()
         request.strict = exactly
         request.components = entity.components.map { type, name in
@@ -26,7 +28,12 @@ package struct QuotaOperations {
         }
         let response = try connection.call(request)
         try ClientError.check(response.errorCode, response.errorMessage)
-        let entries = (response.entries ?? []).map { entry in
+        return response.entries ?? []
+    }
+
+    /// - Parameter exactly: excludes entities that have further components.
+    package func describe(_ entity: QuotaEntity, exactly: Bool) throws -> [Entry] {
+        let entries = try entries(entity, exactly: exactly).map { entry in
             func name(_ type: String) -> QuotaEntity.Name {
                 guard let component = entry.entity.first(where: { $0.entityType == type }) else {
                     return .any
@@ -45,15 +52,19 @@ package struct QuotaOperations {
 
     /// Removes each key that has no value.
     package func alter(_ entity: QuotaEntity, _ keys: [QuotaKey], to values: QuotaValues) throws {
+        try alter(entity.components, to: keys.map { ($0.rawValue, values[$0]) })
+    }
+
+    package func alter(_ entity: [(type: String, name: String?)], to values: [(String, Double?)]) throws {
         var entry = AlterClientQuotasRequest.EntryData()
-        entry.entity = entity.components.map { type, name in
+        entry.entity = entity.map { type, name in
             var component = AlterClientQuotasRequest.EntityData()
             (component.entityType, component.entityName) = (type, name)
             return component
         }
-        entry.ops = keys.map { key in
+        entry.ops = values.map { key, value in
             var change = AlterClientQuotasRequest.OpData()
-            (change.key, change.value, change.remove) = (key.rawValue, values[key] ?? 0, values[key] == nil)
+            (change.key, change.value, change.remove) = (key, value ?? 0, value == nil)
             return change
         }
         var request = AlterClientQuotasRequest()

@@ -11,9 +11,8 @@ struct HTTPRequest: Sendable {
     var body: String?
 
     func send() throws(OAuthError) -> HTTPResponse {
-        let url = HTTPURL(
-            host: remote.host, port: remote.port, usesTLS: remote.usesTLS,
-            path: remote.path + (remote.query.map { "?\($0)" } ?? ""))
+        let origin = remote.origin
+        let url = HTTPURL(host: origin.host, port: origin.port, usesTLS: origin.usesTLS, path: remote.path)
         var message = HTTPMessage(
             method: body == nil ? "GET" : "POST", url: url,
             headers: ["accept": "application/json, application/jwk-set+json", "connection": "close"],

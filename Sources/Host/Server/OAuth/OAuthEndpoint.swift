@@ -1,5 +1,5 @@
-import CEvent
 import Glibc
+import HTTPClients
 
 /// Why a key set or a token could not be loaded. The message contains no secret.
 package struct OAuthError: Error, Sendable, CustomStringConvertible {
@@ -16,14 +16,9 @@ package struct OAuthError: Error, Sendable, CustomStringConvertible {
 /// The `file:`, `http:` or `https:` URL of a key set or a token endpoint.
 package enum OAuthEndpoint: Equatable, Sendable, CustomStringConvertible {
     package struct Remote: Equatable, Sendable {
-        let usesTLS: Bool
-        /// An IPv6 address has no brackets.
-        let host: String
-        let port: UInt16
-        /// The value of the Host header.
-        let authority: String
+        let origin: HTTPURL.Origin
+        /// With the query.
         let path: String
-        let query: String?
     }
 
     case file(String)
@@ -36,37 +31,40 @@ package enum OAuthEndpoint: Equatable, Sendable, CustomStringConvertible {
         let invalid = OAuthError(
             "expected a URL that starts with https://, http:// or file:/, with special characters percent-encoded"
         )
-        guard let parsed = evhttp_uri_parse(url) else { throw invalid }
-        defer { evhttp_uri_free(parsed) }
-        func text(_ part: UnsafePointer<CChar>?) -> String? { part.map { String(cString: $0) } }
-        let scheme = text(evhttp_uri_get_scheme(parsed))?.lowercased()
-        let host = text(evhttp_uri_get_host(parsed)) ?? ""
-        let path = text(evhttp_uri_get_path(parsed)) ?? ""
-        guard evhttp_uri_get_userinfo(parsed) == nil else {
-            throw OAuthError("the URL must not contain credentials")
-        }
+        guard url.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else { throw invalid }
+        let scheme = url.prefix { $0 != ":" }.lowercased()
+        var rest = url.dropFirst(scheme.count + 1).prefix { $0 != "#" }
+        let authority =
+            rest.hasPrefix("//") ? rest.dropFirst(2).prefix { $0 != "/" && $0 != "?" } : rest.prefix(0)
+        rest = rest[authority.endIndex...]
+        if authority.contains("@") { throw OAuthError("the URL must not contain credentials") }
         if scheme == "file" {
-            guard host.isEmpty || host == "localhost", !path.isEmpty,
-                let decoded = evhttp_uridecode(path, 0, nil)
+            guard authority.isEmpty || authority == "localhost",
+                let path = Self.percentDecoded(rest.prefix { $0 != "?" }), !path.isEmpty
             else { throw invalid }
-            defer { free(decoded) }
-            self = .file(String(cString: decoded))
-            return
+            self = .file(path)
+        } else {
+            guard let origin = HTTPURL("\(scheme)://\(authority)")?.origin else { throw invalid }
+            self = .remote(Remote(origin: origin, path: rest.hasPrefix("/") ? String(rest) : "/\(rest)"))
         }
-        guard scheme == "http" || scheme == "https", !host.isEmpty else { throw invalid }
-        let port = UInt16(exactly: evhttp_uri_get_port(parsed))
-        self = .remote(
-            Remote(
-                usesTLS: scheme == "https", host: host.filter { $0 != "[" && $0 != "]" },
-                port: port ?? (scheme == "https" ? 443 : 80), authority: port.map { "\(host):\($0)" } ?? host,
-                path: path.isEmpty ? "/" : path, query: text(evhttp_uri_get_query(parsed))))
+    }
+
+    private static func percentDecoded(_ text: Substring) -> String? {
+        let parts = text.split(separator: "%", omittingEmptySubsequences: false)
+        var bytes = Array(parts[0].utf8)
+        for part in parts.dropFirst() {
+            guard part.prefix(2).count(where: \.isHexDigit) == 2 else { return nil }
+            bytes += [UInt8(part.prefix(2), radix: 16)!] + part.utf8.dropFirst(2)
+        }
+        return String(decoding: bytes, as: UTF8.self)
     }
 
     /// Without the query, which may hold a secret.
     package var description: String {
         switch self {
         case .file(let path): path
-        case .remote(let remote): "\(remote.usesTLS ? "https" : "http")://\(remote.authority)\(remote.path)"
+        case .remote(let remote):
+            "\(remote.origin.usesTLS ? "https" : "http")://\(remote.origin.authority)\(remote.path.prefix { $0 != "?" })"
         }
     }
 

@@ -47,29 +47,48 @@ extension AdminConnection {
         versionMax: Int16 = .max, lowering: MessageCall<Request>.Lowering? = nil
     ) throws -> Request.Response {
         let call = MessageCall(request, versionMin: versionMin, versionMax: versionMax, lowering: lowering)
-        var (policy, mayBeApplied) = (RetryPolicy(self), false)
-        while true {
-            let target = try target(of: route)
-            let lostBefore = lostRequestCount
-            switch try exchange([(call, target)], withinMs: nil)[0] {
-            case .success(let response):
-                let errors = response.errors(in: call.versions)
-                guard policy.isTransient(errors) else {
-                    guard mayBeApplied else { return response }
-                    let accepted = acceptingRepetition(response)
-                    if accepted.errors(in: call.versions) != errors { didAssumeSuccess() }
-                    return accepted
+        return try self.call(each: [(call, route)])[0]
+    }
+
+    /// The same for several calls in parallel. Only those that fail are repeated.
+    package func call<Request: RequestMessage>(
+        each calls: [(call: MessageCall<Request>, route: AdminRoute)], withinMs: Int64? = nil
+    ) throws -> [Request.Response] {
+        var (policy, mayBeApplied, open) = (RetryPolicy(self), false, Array(calls.indices))
+        var results = [Result<Request.Response, ClientError>](
+            repeating: .failure(.timedOut), count: calls.count)
+        while !open.isEmpty {
+            let routed = try open.map { (calls[$0].call, try target(of: calls[$0].route)) }
+            let (lostBefore, isRepeated) = (lostRequestCount, mayBeApplied)
+            for (index, result) in zip(
+                Swift.exchange(&open, with: []), try exchange(routed, withinMs: withinMs))
+            {
+                let (call, route) = calls[index]
+                results[index] = result
+                switch result {
+                case .success(let response):
+                    let errors = response.errors(in: call.versions)
+                    guard policy.isTransient(errors) else {
+                        guard isRepeated else { continue }
+                        results[index] = .success(acceptingRepetition(response))
+                        if try results[index].get().errors(in: call.versions) != errors { didAssumeSuccess() }
+                        continue
+                    }
+                    mayBeApplied = mayBeApplied || errors.contains(.requestTimedOut)
+                    coordinators?[route] = nil
+                case .failure(let error):
+                    mayBeApplied = mayBeApplied || lostRequestCount > lostBefore
+                    coordinators?[route] = nil
+                    guard error.isRetriable else { throw error }
                 }
-                mayBeApplied = mayBeApplied || errors.contains(.requestTimedOut)
-                coordinators?[route] = nil
-                guard try policy.retries() else { return response }
-            case .failure(let error):
-                mayBeApplied = mayBeApplied || lostRequestCount > lostBefore
-                coordinators?[route] = nil
-                guard error.isRetriable, try policy.retries() else { throw error }
-                if case .broker(let id) = route, !runningBrokers.contains(id) { throw error }
+                open.append(index)
+            }
+            guard !open.isEmpty, try policy.retries() else { break }
+            for case (.broker(let id), .failure(let error)) in zip(calls.map(\.route), results) {
+                if !runningBrokers.contains(id) { throw error }
             }
         }
+        return try results.map { try $0.get() }
     }
 
     /// Repeats several dependent requests while they throw a retriable `ClientError`.
@@ -87,8 +106,16 @@ extension AdminConnection {
         broker: BrokerID, response: Request.Response
     )] {
         try retrying {
-            try runningBrokers.map { ($0, try call(request, to: .broker($0), versionMin: versionMin)) }
+            let (brokers, message) = (runningBrokers, MessageCall(request, versionMin: versionMin))
+            return zip(brokers, try call(each: brokers.map { (message, .broker($0)) })).map { ($0, $1) }
         }
+    }
+
+    /// For a list of groups or transactions. A broker that forwards collects the whole list itself.
+    package func callCoordinators<Request: RequestMessage>(_ request: Request, versionMin: Int16 = 0) throws
+        -> [(broker: BrokerID, response: Request.Response)]
+    {
+        try coordinators == nil ? [(.none, call(request))] : callAll(request, versionMin: versionMin)
     }
 
     package func target(of route: AdminRoute) throws -> Cluster.Target {

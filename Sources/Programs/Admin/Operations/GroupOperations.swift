@@ -8,13 +8,27 @@ package struct GroupOperations {
         id: String, type: String, state: String, protocolType: String, coordinator: BrokerID
     )
     package typealias Results<Value> = [ExactText: Result<Value, ClientError>]
+    package typealias Offsets = [TopicPartition: CommittedOffset]
+    package typealias CommitResults = [(place: TopicPartition, error: ErrorCode)]
 
     private let connection: any AdminConnection
+    private let broker: BrokerID?
+    private let withinMs: Int64?
 
-    package init(_ connection: any AdminConnection) { self.connection = connection }
+    /// - Parameter broker: limits lists and offset queries to this coordinator's groups.
+    /// - Parameter withinMs: replaces the request timeout of those.
+    package init(_ connection: any AdminConnection, at broker: BrokerID? = nil, withinMs: Int64? = nil) {
+        (self.connection, self.broker, self.withinMs) = (connection, broker, withinMs)
+    }
 
-    package func list() throws -> [Listed] {
-        try connection.callAll(ListGroupsRequest()).flatMap { broker, response in
+    /// - Parameter types: empty for all.
+    package func list(types: [String] = []) throws -> [Listed] {
+        var request = ListGroupsRequest()
+        request.typesFilter = types
+        let own: [(broker: BrokerID, response: ListGroupsResponse)]? = try broker.map {
+            [($0, try connection.call(each: [(MessageCall(request), .broker($0))], withinMs: withinMs)[0])]
+        }
+        return try (own ?? connection.callCoordinators(request)).flatMap { broker, response in
             try ClientError.check(response.errorCode)
             return response.groups.map { group -> Listed in
                 (
@@ -27,69 +41,90 @@ package struct GroupOperations {
 
     /// Classic and KIP-848 groups. Others get GROUP_ID_NOT_FOUND.
     package func describe(_ ids: [String], withHistory: Bool = false) throws -> Results<DescribedGroup> {
-        try collect(ids) { ids, route, found in
-            var (classic, newer) = (DescribeGroupsRequest(), ConsumerGroupDescribeRequest())
-            (classic.groups, classic.includeRebalances, newer.includeRebalances) = (
-                ids, withHistory, withHistory
-            )
-            for group in try connection.call(classic, to: route).groups {
-                let missing = ErrorCode.groupIdNotFound.rawValue
-                let code = group.errorCode == 0 && group.groupState == "Dead" ? missing : group.errorCode
-                if code == missing { newer.groupIds.append(group.groupId) }
-                found[group.groupId] = Self.result(DescribedGroup(group), code, group.errorMessage)
-            }
-            do {
-                for group in newer.groupIds.isEmpty ? [] : try connection.call(newer, to: route).groups
-                where ErrorCode.of(group.errorCode) != .unsupportedVersion {
-                    found[group.groupId] = Self.result(
-                        DescribedGroup(group), group.errorCode, group.errorMessage)
-                }
-            } catch ClientError.unsupported {
-                // Such a broker has only classic groups.
-            }
+        var found: Results<DescribedGroup> = [:]
+        var others: [String] = []
+        let classic = try query(ids, DescribeGroupsRequest()) {
+            ($0.groups, $0.includeRebalances) = ($1, withHistory)
         }
+        for group in classic.flatMap(\.groups) {
+            let missing = ErrorCode.groupIdNotFound.rawValue
+            let code = group.errorCode == 0 && group.groupState == "Dead" ? missing : group.errorCode
+            if code == missing { others.append(group.groupId) }
+            found[group.groupId] = Self.result(DescribedGroup(group), code, group.errorMessage)
+        }
+        do {
+            let newer = try query(others, ConsumerGroupDescribeRequest()) {
+                ($0.groupIds, $0.includeRebalances) = ($1, withHistory)
+            }
+            for group in newer.flatMap(\.groups) where ErrorCode.of(group.errorCode) != .unsupportedVersion {
+                found[group.groupId] = Self.result(DescribedGroup(group), group.errorCode, group.errorMessage)
+            }
+        } catch ClientError.unsupported {
+            // Such a broker has only classic groups.
+        }
+        return found
     }
 
     package func describeShareGroups(_ ids: [String]) throws -> Results<DescribedGroup> {
-        try collect(ids) { ids, route, found in
-            var request = ShareGroupDescribeRequest()
-            request.groupIds = ids
-            for group in try connection.call(request, to: route).groups {
-                found[group.groupId] = Self.result(DescribedGroup(group), group.errorCode, group.errorMessage)
-            }
+        try query(ids, ShareGroupDescribeRequest()) { $0.groupIds = $1 }.flatMap(\.groups).reduce(into: [:]) {
+            $0[$1.groupId.exact] = Self.result(DescribedGroup($1), $1.errorCode, $1.errorMessage)
         }
     }
 
-    /// - Parameter stable: returns only these partitions, once no open transaction commits their offsets (KIP-447).
+    package func partitions(ofShareGroups ids: [String]) throws -> Results<[QueuePartition]> {
+        let responses = try query(ids, DescribeShareGroupOffsetsRequest()) { request, ids in
+            request.includeCounts = true
+            request.groups = ids.map { id in
+                var group = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
+                (group.groupId, group.topics) = (id, nil)
+                return group
+            }
+        }
+        return responses.flatMap(\.groups).reduce(into: [:]) {
+            $0[$1.groupId.exact] = Self.result(QueuePartition.all(in: $1), $1.errorCode, $1.errorMessage)
+        }
+    }
+
+    /// Creates the group if necessary.
+    /// - Returns: the first refusal, which concerns the whole group or one partition.
+    package func setOffsets(ofShareGroup group: String, to offsets: [(TopicPartition, Int64)]) throws
+        -> (place: TopicPartition?, code: ErrorCode, message: String?)?
+    {
+        let request = AdminRequests.alterShareGroupOffsets(of: group, to: offsets)
+        let response = try connection.call(request, to: .group(group.exact))
+        if response.errorCode != 0 { return (nil, .of(response.errorCode), response.errorMessage) }
+        for topic in response.responses {
+            guard let part = topic.partitions.first(where: { $0.errorCode != 0 }) else { continue }
+            let place = TopicPartition(topic: topic.topicName, partition: part.partitionIndex)
+            return (place, .of(part.errorCode), part.errorMessage)
+        }
+        return nil
+    }
+
+    /// - Parameter places: nil for all.
+    /// - Parameter isStable: waits until no open transaction commits these offsets (KIP-447).
+    package func offsets(of ids: [String], in places: [TopicPartition]? = nil, isStable: Bool = false) throws
+        -> Results<Offsets>
+    {
+        let batches = batches(of: ids)
+        let calls = batches.map {
+            (OffsetFetchRequest.call(for: $0.ids, in: places, isStable: isStable), $0.route)
+        }
+        var found: Results<Offsets> = [:]
+        for (batch, response) in zip(batches, try connection.call(each: calls, withinMs: withinMs)) {
+            for (id, offsets, code) in response.results(soleGroup: batch.ids[0]) {
+                found[id] = Self.result(offsets, code)
+            }
+        }
+        return found
+    }
+
+    /// - Parameter stable: returns only these partitions, once their offsets are stable.
     package func committed(_ ids: [String], stable: [TopicPartition]? = nil) throws -> Results<
         [TopicPartition: Int64]
     > {
-        try collect(ids) { ids, route, found in
-            var request = OffsetFetchRequest()
-            request.requireStable = stable != nil
-            request.groups = ids.map { id in
-                var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-                group.groupId = id
-                group.topics = stable?.byTopic.map { name, places in
-                    var topic = OffsetFetchRequest.OffsetFetchRequestTopics()
-                    (topic.name, topic.partitionIndexes) = (name, places.map(\.partition))
-                    return topic
-                }
-                return group
-            }
-            for group in try connection.call(request, to: route, versionMin: 8, versionMax: 9).groups {
-                var (offsets, code) = ([TopicPartition: Int64](), group.errorCode)
-                for topic in group.topics {
-                    for part in topic.partitions {
-                        if code == 0 { code = part.errorCode }
-                        if part.committedOffset >= 0 {
-                            offsets[TopicPartition(topic: topic.name, partition: part.partitionIndex)] =
-                                part.committedOffset
-                        }
-                    }
-                }
-                found[group.groupId] = Self.result(offsets, code)
-            }
+        try offsets(of: ids, in: stable, isStable: stable != nil).mapValues {
+            $0.map { $0.mapValues(\.offset) }
         }
     }
 
@@ -103,23 +138,38 @@ package struct GroupOperations {
     package func commit(
         _ offsets: [TopicPartition: Int64], for group: String, member: (id: String, epoch: Int32)? = nil,
         topicIDs: [String: TopicID] = [:]
-    ) throws -> [(place: TopicPartition, error: ErrorCode)] {
-        var request = OffsetCommitRequest()
-        request.groupId = group
-        if let member { (request.memberId, request.generationIdOrMemberEpoch) = member }
-        request.topics = offsets.keys.byTopic.map { name, places in
-            var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
-            (topic.name, topic.topicId) = (name, topicIDs[name] ?? .zero)
-            topic.partitions = places.map { place in
-                var part = OffsetCommitRequest.OffsetCommitRequestPartition()
-                (part.partitionIndex, part.committedOffset) = (place.partition, offsets[place]!)
-                return part
+    ) throws -> CommitResults {
+        try commit(
+            [(group, offsets.mapValues { CommittedOffset(offset: $0) })], member: member, topicIDs: topicIDs)[
+                0]
+    }
+
+    /// The same for several groups in parallel.
+    package func commit(
+        _ commits: [(group: String, offsets: Offsets)], member: (id: String, epoch: Int32)? = nil,
+        topicIDs: [String: TopicID] = [:]
+    ) throws -> [CommitResults] {
+        let calls = commits.map {
+            group, offsets -> (call: MessageCall<OffsetCommitRequest>, route: AdminRoute) in
+            var request = OffsetCommitRequest()
+            request.groupId = group
+            if let member { (request.memberId, request.generationIdOrMemberEpoch) = member }
+            request.topics = offsets.keys.byTopic.map { name, places in
+                var topic = OffsetCommitRequest.OffsetCommitRequestTopic()
+                (topic.name, topic.topicId) = (name, topicIDs[name] ?? .zero)
+                topic.partitions = places.map { place in
+                    var part = OffsetCommitRequest.OffsetCommitRequestPartition()
+                    (part.partitionIndex, part.committedOffset) = (place.partition, offsets[place]!.offset)
+                    part.committedMetadata = offsets[place]!.metadata
+                    return part
+                }
+                return topic
             }
-            return topic
+            let usesIDs = request.topics.allSatisfy { $0.topicId != .zero }
+            return (MessageCall(request, versionMax: usesIDs ? 10 : 9), .group(group.exact))
         }
-        let usesIDs = request.topics.allSatisfy { $0.topicId != .zero }
-        return try connection.call(request, to: .group(group.exact), versionMax: usesIDs ? 10 : 9).topics
-            .flatMap { topic in
+        return try connection.call(each: calls).map { response in
+            response.topics.flatMap { topic -> CommitResults in
                 let name = topic.name.isEmpty ? topicIDs.first { $1 == topic.topicId }?.key ?? "" : topic.name
                 return topic.partitions.map { part in
                     let code = ErrorCode.of(part.errorCode)
@@ -130,6 +180,7 @@ package struct GroupOperations {
                     )
                 }
             }
+        }
     }
 
     package func delete(_ group: String) throws -> ErrorCode {
@@ -138,15 +189,21 @@ package struct GroupOperations {
         return .of(try connection.call(request, to: .group(group.exact)).results.first?.errorCode ?? -1)
     }
 
-    /// A broker that forwards takes all groups in one request.
-    private func collect<Value>(
-        _ ids: [String], _ body: ([String], AdminRoute, inout Results<Value>) throws -> Void
-    ) throws -> Results<Value> {
-        var found: Results<Value> = [:]
-        for batch in connection.coordinators == nil ? [ids] : ids.map({ [$0] }) where !batch.isEmpty {
-            try body(batch, .group(batch[0].exact), &found)
+    /// Groups that may move to different coordinators each need their own request.
+    private func batches(of ids: [String]) -> [(ids: [String], route: AdminRoute)] {
+        if broker == nil, connection.coordinators != nil { return ids.map { ([$0], .group($0.exact)) } }
+        return ids.isEmpty ? [] : [(ids, broker.map(AdminRoute.broker) ?? .any)]
+    }
+
+    private func query<Request: RequestMessage>(
+        _ ids: [String], _ empty: Request, fill: (inout Request, [String]) -> Void
+    ) throws -> [Request.Response] {
+        let calls = batches(of: ids).map { ids, route in
+            var request = empty
+            fill(&request, ids)
+            return (call: MessageCall(request), route: route)
         }
-        return found
+        return try connection.call(each: calls, withinMs: withinMs)
     }
 
     private static func result<Value>(_ value: Value, _ code: Int16, _ message: String? = nil) -> Result<

@@ -92,6 +92,30 @@ package struct OffsetOperations {
         return places.map { ($0, starts[$0]!, ends[$0]!, found[$0]!) }
     }
 
+    package func deleteRecords(
+        before offsets: [(TopicPartition, Int64)], at leader: BrokerID, timeoutMs: Int64
+    ) throws
+        -> [(TopicPartition, ErrorCode)]
+    {
+        var request = DeleteRecordsRequest()
+        request.timeoutMs = Int32(clamping: timeoutMs)
+        request.topics = Dictionary(grouping: offsets, by: \.0.topic).map { name, offsets in
+            var topic = DeleteRecordsRequest.DeleteRecordsTopic()
+            topic.name = name
+            topic.partitions = offsets.map { place, offset in
+                var part = DeleteRecordsRequest.DeleteRecordsPartition()
+                (part.partitionIndex, part.offset) = (place.partition, offset)
+                return part
+            }
+            return topic
+        }
+        return try connection.call(request, to: .broker(leader)).topics.flatMap { topic in
+            topic.partitions.map {
+                (TopicPartition(topic: topic.name, partition: $0.partitionIndex), .of($0.errorCode))
+            }
+        }
+    }
+
     /// The records that a group has yet to read. Deleted ones do not count.
     package static func lag(committed: Int64?, start: Int64, end: Int64) -> Int64 {
         max(0, end - max(start, committed ?? 0))

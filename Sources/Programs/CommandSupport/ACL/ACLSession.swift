@@ -85,8 +85,7 @@ package struct ACLSession {
         guard let id = view.brokers[view.controller] == nil ? view.brokers.keys.min() : view.controller else {
             return nil
         }
-        var request = AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"])
-        request.resources[0].configurationKeys = names
+        let request = AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"], keys: names)
         let response = try session.call(request, to: .broker(id))
         guard let result = response.results.first, result.errorCode == 0 else { return nil }
         var values: [String: String] = [:]

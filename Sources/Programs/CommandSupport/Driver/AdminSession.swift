@@ -9,7 +9,7 @@ package import Wire
 /// One question after the other to a cluster, each answered before the next: what administration needs.
 package final class AdminSession: MetadataConnection {
     package var coordinators: [AdminRoute: BrokerID]? = [:]
-    private let driver: SocketDriver<AdminClient>
+    private let driver: AdminDriver
     private let timeoutMs: Int64
     private let bootstrap: String
     /// While set, a failed TLS handshake or authentication fails only the calls to that broker.
@@ -99,13 +99,6 @@ package final class AdminSession: MetadataConnection {
 
     var detailTimeoutMs: Int64 { outageTimeoutMs ?? timeoutMs }
 
-    private static func authorized<Response>(_ response: Response) throws -> Response {
-        guard let code = (response as? any ClusterScopedResponse).map({ ErrorCode.of($0.errorCode) }), code.isAuthorizationFailure else {
-            return response
-        }
-        throw ClientError.broker(code, nil)
-    }
-
     /// Sends a request to several brokers at once. One that does not respond in time yields `.timedOut`.
     /// - Parameter withinMs: excludes the time spent waiting for DNS.
     package func callEach<Request: RequestMessage>(
@@ -121,21 +114,12 @@ package final class AdminSession: MetadataConnection {
         if driver.machines[0].cluster.viewAge == 0 { try refresh() }
         toleratesRefusals = optionalMs != nil
         defer { toleratesRefusals = false }
-        let tokens = driver.with(0) { client, now in calls.map { client.ask($0, of: $1, at: now) } }
-        var answers: [Int: Result<AdminClient.Answer, ClientError>] = [:]
-        let withinMs = optionalMs ?? detailTimeoutMs + 1000
-        var limit = now().adding(milliseconds: withinMs)
-        while true {
-            driver.with(0) { client, _ in for token in tokens where answers[token] == nil { answers[token] = client.take(token) } }
-            if driver.isResolving { limit = now().adding(milliseconds: withinMs) }
-            if answers.count == tokens.count || now() >= limit { break }
-            try poll(until: limit)
+        let results: [Result<Request.Response, ClientError>] = try driver.responses(to: calls, withinMs: optionalMs ?? detailTimeoutMs + 1000, wait: poll)
+        for case .success(let response) in results where optionalMs == nil {
+            guard let code = (response as? any ClusterScopedResponse)?.errorCode else { continue }
+            if ErrorCode.of(code).isAuthorizationFailure { try ClientError.check(code) }
         }
-        return try tokens.map { token in
-            let result = Result { () throws(ClientError) in try (answers[token] ?? .failure(.timedOut)).get().read(as: Request.Response.self) }
-            guard optionalMs == nil, case .success(let response) = result else { return result }
-            return .success(try Self.authorized(response))
-        }
+        return results
     }
 
     /// Fails early when the bootstrap brokers accept connections but do not respond, as while they wait for a quorum.

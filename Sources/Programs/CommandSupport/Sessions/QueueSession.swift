@@ -36,20 +36,16 @@ package final class QueueSession {
     package static func unfinishedTasks(of group: String, _ groups: GroupSession) throws -> Int64? {
         let coordinator = try groups.session.coordinator(of: group.exact)
         // Older brokers lack the API.
-        let response = groups.session.callIfReachable(
-            QueuePartition.request(for: [group]), to: .broker(coordinator), versionMax: .max)
-        let partitions = response?.groups.first.map(QueuePartition.all) ?? []
+        let operations = GroupOperations(
+            groups.session, at: coordinator, withinMs: groups.session.detailTimeoutMs)
+        let partitions = (try? operations.partitions(ofShareGroups: [group])[group]?.get()) ?? []
         let count = partitions.reduce(0) { $0 + ($1.lag ?? 0) }
         return count > 0 ? count : nil
     }
 
     /// Nil if there is no such share group.
     package func describe(_ group: String) throws -> DescribedGroup? {
-        let results = try groups.operations.describeShareGroups([group])
-        if case .failure(.broker(.unsupportedVersion, let message)) = results[group] {
-            try require(ErrorCode.unsupportedVersion.rawValue, message, group)
-        }
-        return try groups.value(of: group, in: results)
+        try value(of: group, in: groups.operations.describeShareGroups([group]))
     }
 
     package func existing(_ group: String) throws -> DescribedGroup {
@@ -61,12 +57,7 @@ package final class QueueSession {
 
     /// Empty if the group does not exist.
     package func partitions(of group: String) throws -> [QueuePartition] {
-        let response = try groups.session.call(QueuePartition.request(for: [group]), to: .group(group.exact))
-        guard let found = response.groups.first, found.errorCode != ErrorCode.groupIdNotFound.rawValue else {
-            return []
-        }
-        try require(found.errorCode, found.errorMessage, group)
-        return QueuePartition.all(in: found)
+        try value(of: group, in: groups.operations.partitions(ofShareGroups: [group])) ?? []
     }
 
     /// The settings that differ from the defaults. Nil if the client may not read them.
@@ -117,8 +108,7 @@ package final class QueueSession {
     package func awaitStartOffsets(of topic: String) throws -> [(TopicPartition, Int64)] {
         let lookup = OffsetLookup(session)
         for _ in 0..<100 {
-            let count = try session.refresh(topics: [topic]).topics[topic]?.partitions.count
-            let places = (0..<Int32(count ?? 0)).map { TopicPartition(topic: topic, partition: $0) }
+            let places = try session.refresh(topics: [topic]).partitions(of: topic)
             let starts = try lookup.offsets(at: -2, places).compactMapValues { try? $0.get() }
             if !places.isEmpty, starts.count == places.count { return starts.map { ($0.key, $0.value) } }
             try session.pause()
@@ -159,12 +149,9 @@ package final class QueueSession {
 
     /// Creates the group if necessary.
     package func setOffsets(of group: String, to offsets: [(TopicPartition, Int64)]) throws -> ClientError? {
-        let request = AdminRequests.alterShareGroupOffsets(of: group, to: offsets)
-        let response = try groups.session.call(request, to: .group(group.exact))
-        let results =
-            [(response.errorCode, response.errorMessage)]
-            + response.responses.flatMap(\.partitions).map { ($0.errorCode, $0.errorMessage) }
-        return results.first { $0.0 != 0 }.map { .broker(.of($0.0), $0.1) }
+        try groups.operations.setOffsets(ofShareGroup: group, to: offsets).map {
+            .broker($0.code, $0.message)
+        }
     }
 
     /// Deletes a group that this command has created, which needs no confirmation.
@@ -175,20 +162,15 @@ package final class QueueSession {
 
     private func configs(of target: ConfigTarget) throws -> [(name: String, value: String?, isDefault: Bool)]?
     {
-        var resource = DescribeConfigsRequest.DescribeConfigsResource()
-        (resource.resourceType, resource.resourceName) = (target.resource.kind.rawValue, target.resource.name)
-        resource.configurationKeys = nil
-        var request = DescribeConfigsRequest()
-        request.resources = [resource]
-        guard let result = try session.call(request, to: .any).results.first,
-            !ErrorCode.of(result.errorCode).isAuthorizationFailure
-        else { return nil }
-        try requireSuccess(result.errorCode, result.errorMessage)
-        return result.configs.map { ($0.name, $0.value, $0.configSource == ConfigSource.default.rawValue) }
+        do {
+            return try session.configs(target.resource.kind.rawValue, target.resource.name, from: .any)
+                .map { ($0.name, $0.value, $0.configSource == ConfigSource.default.rawValue) }
+        } catch ClientError.broker(let code, _) where code.isAuthorizationFailure { return nil }
     }
 
-    private func require(_ code: Int16, _ message: String?, _ group: String) throws {
-        if code != 0 { throw Failure.failed(queueProblem(group, .broker(.of(code), message))) }
+    private func value<Value>(of group: String, in results: GroupOperations.Results<Value>) throws -> Value? {
+        if case .failure(.broker(.groupIdNotFound, _)) = results[group] { return nil }
+        return try results[group]?.mapError { Failure.failed(queueProblem(group, $0)) }.get()
     }
 }
 

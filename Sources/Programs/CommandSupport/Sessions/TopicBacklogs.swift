@@ -96,91 +96,49 @@ package struct TopicBacklogs {
             result.configs.contains {
                 $0.name == ShareConfig.acceptsDeadLetters && $0.value?.lowercased() == "true"
             }
-        }.flatMap { result in
-            (session.view.topics[result.resourceName]?.partitions ?? []).indices.map {
-                TopicPartition(topic: result.resourceName, partition: Int32($0))
-            }
-        }.filter { !redriven.contains($0) }
+        }.flatMap { session.view.partitions(of: $0.resourceName) }.filter { !redriven.contains($0) }
         if letters.isEmpty { return }
         groups["".exact, default: (false, [])].positions += letters.map { Position(place: $0, offset: 0) }
     }
 
     /// - Returns: whether every broker and group responded.
     private mutating func readPositions(in topics: Set<String>, _ session: AdminSession) -> Bool {
-        let brokers = session.view.brokers.keys.sorted()
-        let targets = brokers.map { Cluster.Target.broker($0) }
-        guard let lists = try? session.callEach(ListGroupsRequest(), to: targets, withinMs: Self.timeoutMs)
-        else {
-            return false
-        }
         var isComplete = true
         var listed: Set<ExactText> = []
-        for (broker, list) in zip(brokers, lists) {
-            let response = try? list.get()
-            if response?.errorCode != 0 { isComplete = false }
-            // A broker that forwards requests lists the other brokers' groups too.
-            var pending = (response?.groups ?? []).filter { groups[$0.groupId.exact] == nil }[...]
-            listed.formUnion(pending.map(\.groupId.exact))
-            while !pending.isEmpty, !session.isInterrupted {
-                let batch = pending.prefix(Self.groupsPerRequest)
-                pending = pending.dropFirst(batch.count)
-                let queues = batch.filter { $0.groupType.lowercased() == "share" }.map(\.groupId)
-                let others = batch.filter { $0.groupType.lowercased() != "share" }.map(\.groupId)
-                guard readQueues(queues, in: topics, at: broker, session),
-                    readCommits(others, in: topics, at: broker, session)
-                else { break }
-            }
+        for broker in session.runningBrokers where !session.isInterrupted {
+            let operations = GroupOperations(session, at: broker, withinMs: Self.timeoutMs)
+            do {
+                // A broker that forwards requests lists the other brokers' groups too.
+                let pending = try operations.list().filter { groups[$0.id.exact] == nil }
+                listed.formUnion(pending.map(\.id.exact))
+                for batch in pending.chunks(of: Self.groupsPerRequest) {
+                    try read(batch, in: topics, operations)
+                }
+            } catch { isComplete = false }
         }
         return isComplete && listed.count == groups.count
     }
 
-    /// - Returns: whether the broker responded.
-    private mutating func readQueues(
-        _ names: [String], in topics: Set<String>, at broker: BrokerID, _ session: AdminSession
-    ) -> Bool {
-        if names.isEmpty { return true }
-        let request = QueuePartition.request(for: names)
-        guard let response = session.callIfReachable(request, to: .broker(broker), versionMax: .max) else {
-            return false
-        }
-        for group in response.groups where Self.isFinal(group.errorCode) {
-            let positions = QueuePartition.all(in: group).filter { topics.contains($0.place.topic) }
-                .compactMap {
-                    part in
-                    part.startOffset.map { Position(place: part.place, offset: $0, unfinished: part.lag) }
-                }
-            groups[group.groupId.exact] = (true, positions)
-        }
-        return true
-    }
-
-    /// - Returns: whether the broker responded.
-    private mutating func readCommits(
-        _ names: [String], in topics: Set<String>, at broker: BrokerID, _ session: AdminSession
-    ) -> Bool {
-        if names.isEmpty { return true }
-        var request = OffsetFetchRequest()
-        request.groups = names.map { name in
-            var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-            (group.groupId, group.topics) = (name, nil)
-            return group
-        }
-        // Later versions identify topics by id.
-        guard let response = session.callIfReachable(request, to: .broker(broker), versionMax: 9) else {
-            return false
-        }
-        for group in response.groups where Self.isFinal(group.errorCode) {
-            var positions: [Position] = []
-            for topic in group.topics where topics.contains(topic.name) {
-                for part in topic.partitions where part.committedOffset >= 0 {
-                    let place = TopicPartition(topic: topic.name, partition: part.partitionIndex)
-                    positions.append(Position(place: place, offset: part.committedOffset))
-                }
+    private mutating func read(
+        _ batch: [GroupOperations.Listed], in topics: Set<String>, _ operations: GroupOperations
+    ) throws {
+        func add<Value>(
+            _ results: GroupOperations.Results<Value>, isQueue: Bool, _ positions: (Value) -> [Position]
+        ) {
+            for (name, result) in results {
+                if case .failure(let error) = result, error.isRetriable { continue }
+                let all = (try? positions(result.get())) ?? []
+                groups[name] = (isQueue, all.filter { topics.contains($0.place.topic) })
             }
-            groups[group.groupId.exact] = (false, positions)
         }
-        return true
+        let (queues, others) = (batch.filter { $0.type == "share" }, batch.filter { $0.type != "share" })
+        add(try operations.partitions(ofShareGroups: queues.map(\.id)), isQueue: true) { partitions in
+            partitions.compactMap { part in
+                part.startOffset.map { Position(place: part.place, offset: $0, unfinished: part.lag) }
+            }
+        }
+        add(try operations.committed(others.map(\.id)), isQueue: false) {
+            $0.map { Position(place: $0, offset: $1) }
+        }
     }
-
-    private static func isFinal(_ code: Int16) -> Bool { code == 0 || !ErrorCode.of(code).isRetriable }
 }

@@ -139,13 +139,9 @@ public final class Queue: Sendable {
         try await Admin(configuration).run(about: group) {
             [group, topic, logger = configuration.logger] connection in
             func isSet(at route: AdminRoute) throws -> Bool {
-                try connection.call(
-                    AdminRequests.describeConfigs(AdminRequests.groupResource, [group]), to: route
-                ).results.contains { result in
-                    try ClientError.check(result.errorCode, result.errorMessage)
-                    // 8 is the source of a group's own values.
-                    return result.configs.contains { $0.name == name && $0.configSource == 8 }
-                }
+                // 8 is the source of a group's own values.
+                try connection.configs(AdminRequests.groupResource, group, from: route)
+                    .contains { $0.name == name && $0.configSource == 8 }
             }
             do {
                 if try isSet(at: .controller) { return }
@@ -161,8 +157,8 @@ public final class Queue: Sendable {
             } catch let error
                 where NeedletailError(error).code == Int(ErrorCode.groupAuthorizationFailed.rawValue)
             {
-                let known = try connection.call(QueuePartition.request(for: [group]), to: .group(group.exact))
-                    .groups.flatMap(QueuePartition.all)
+                let results = try GroupOperations(connection).partitions(ofShareGroups: [group])
+                let known = (try? results[group.exact]?.get()) ?? []
                 guard known.contains(where: { $0.place.topic == topic && $0.startOffset != nil }) else {
                     throw NeedletailError(
                         error,

@@ -10,10 +10,9 @@ final class ThreadConnection: MetadataConnection {
     var retryMs: Int64
     /// Called during every wait, and throws to end the operation.
     var checkCancellation: () throws -> Void = {}
-    private var driver: SocketDriver<AdminClient>
+    private var driver: AdminDriver
     private let wakeup: Wakeup?
     private var wasWoken: Bool = false
-    private var abandoned: [Int] = []
 
     private static let pauseMs: Int64 = 100
 
@@ -49,26 +48,7 @@ final class ThreadConnection: MetadataConnection {
     ) throws -> [Result<Request.Response, ClientError>] {
         if cluster.viewAge == 0 { try refresh(topics: []) }
         try checkCancellation()
-        let limit = withinMs.map(now().adding(milliseconds:)) ?? .distantFuture
-        let tokens = driver.with(0) { client, now in
-            abandoned.removeAll { client.take($0) != nil }
-            return calls.map { client.ask($0, of: $1, at: now) }
-        }
-        var answers: [Int: Result<AdminClient.Answer, ClientError>] = [:]
-        defer { abandoned += tokens.filter { answers[$0] == nil } }
-        while true {
-            driver.perform(0) { client, _ in
-                for token in tokens where answers[token] == nil { answers[token] = client.take(token) }
-                return []
-            }
-            if answers.count == tokens.count || now() >= limit { break }
-            try poll(until: limit)
-        }
-        return tokens.map { token in
-            Result { () throws(ClientError) in
-                try (answers[token] ?? .failure(.timedOut)).get().read(as: Request.Response.self)
-            }
-        }
+        return try driver.responses(to: calls, withinMs: withinMs, wait: poll)
     }
 
     func prepareRetry() throws {
@@ -79,10 +59,8 @@ final class ThreadConnection: MetadataConnection {
 
     /// Later requests would wait behind them.
     func dropAbandonedRequests() {
-        if abandoned.isEmpty { return }
-        (driver, abandoned) = (
-            SocketDriver(AdminClient(cluster.settings), tls: driver.tls, wakeup: wakeup), []
-        )
+        guard driver.machines[0].hasAbandonedRequests else { return }
+        driver = SocketDriver(AdminClient(cluster.settings), tls: driver.tls, wakeup: wakeup)
     }
 
     /// Returns at once if the thread was woken during an operation.

@@ -8,6 +8,7 @@ import JSONValues
 import Loops
 import Messages
 import Metadata
+import PlacementAdmin
 import Platform
 import Server
 import Vocabulary
@@ -62,26 +63,19 @@ struct BrokerEndpoints {
     private func plan() throws -> [BalancePlan.Move] {
         let queries = PartitionQueries(call)
         try queries.requireDescribeCluster()
-        var request = DescribeLogDirsRequest()
-        request.topics = []
+        let request = AdminRequests.describeLogDirs(of: nil)
         let directories = try call.kafka.callEach(request, on: queries.runningBrokers, timeoutMs: 5000)
-        let (sizes, image) = (try queries.sizes(of: nil, timeoutMs: 5000), call.image)
-        let brokers = image.brokersByID.map { broker in
-            // A broker that does not respond gets no replicas either.
-            BalancePlan.Broker(
-                id: broker.id, rack: broker.rack, leaves: broker.id == id,
-                isCordoned: directories[broker.id]?.acceptsReplicas != true)
-        }
-        let partitions = image.topicsByName.flatMap { topic in
+        // Unlike a Metadata response, the image has the topics that the caller may not describe.
+        let image = call.image
+        let replicas = image.topicsByName.flatMap { topic in
             image.partitions(of: topic).enumerated().map { index, state in
-                BalancePlan.Partition(
-                    PartitionName(topic: topic.name, partition: Int32(index)),
-                    replicas: state.replicas.filter { !state.removing.contains($0) },
-                    bytes: sizes[TopicPartition(topic: topic.name, partition: Int32(index))]?.values.max()
-                        ?? 0)
+                let place = TopicPartition(topic: topic.name, partition: Int32(index))
+                return (place, state.replicas.filter { !state.removing.contains($0) })
             }
         }
-        let plan = BalancePlan(brokers: brokers, partitions: partitions, evensOut: false)
+        let brokers = image.brokersByID.map { ($0.id, $0.rack, $0.isFenced) }
+        let plan = ClusterSurvey(brokers: brokers, replicas: replicas, directories: directories).plan(
+            draining: id)
         guard let stuck = plan.stuck.first else { return plan.moves }
         throw APIError(
             409, "NO_ELIGIBLE_BROKER",
@@ -95,12 +89,7 @@ struct BrokerEndpoints {
         if rate != nil { try Self.throttledDrains.take() }
         defer { if rate != nil { restoreWhenDrained(throttles) } }
         try operations.limit(throttles, toBytesPerSecond: rate ?? 0)
-        for first in stride(from: 0, to: moves.count, by: 1000) {
-            try operations.start(
-                moves[first...].prefix(1000).map {
-                    ($0.name.topic, $0.name.partition, $0.replicas.map(\.value))
-                })
-        }
+        for batch in moves.chunks(of: 1000) { try operations.start(batch) }
     }
 
     private func isDraining(_ image: ClusterImage) -> Bool {

@@ -25,8 +25,7 @@ struct ClusterReport {
     init(_ call: APICall) throws {
         let queries = PartitionQueries(call)
         described = try queries.requireDescribeCluster()
-        var request = DescribeLogDirsRequest()
-        request.topics = []
+        let request = AdminRequests.describeLogDirs(of: [])
         // All at once, so that silent brokers cost one timeout.
         let (brokers, timeoutMs) = (queries.runningBrokers, KafkaSession.detailTimeoutMs)
         let pendingQuorum = call.kafka.send(AdminRequests.describeQuorum(), timeoutMs: timeoutMs)

@@ -11,7 +11,7 @@ struct ConfigEndpoints {
     func listOfTopic() throws -> JSON {
         let name = call.text("topic") ?? ""
         return try list(
-            AdminRequests.describeTopicConfigs([name]), at: nil, about: "the configuration of topic \(name)")
+            AdminRequests.topicResource, name, from: .any, about: "the configuration of topic \(name)")
     }
 
     func list(ofBroker id: BrokerID) throws -> JSON {
@@ -19,25 +19,22 @@ struct ConfigEndpoints {
         guard call.image.broker(id)?.isFenced == false else {
             throw APIError(.brokerNotAvailable, "The broker is not running.", about: subject)
         }
-        return try list(
-            AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"]), at: id, about: subject)
+        return try list(AdminRequests.brokerResource, "\(id)", from: .broker(id), about: subject)
     }
 
     /// - Parameter type: the resource's, as in `AdminRequests`.
     func value(of config: String, _ type: Int8, _ resource: String, about subject: String) throws -> String? {
-        let results = try call.kafka.call(AdminRequests.describeConfigs(type, [resource])).results
-        for result in results { try APIError.check(result.errorCode, result.errorMessage, about: subject) }
-        return results.flatMap(\.configs).first { $0.name == config }?.value
+        try APIError.about(subject) { try call.admin.configs(type, resource) }.first { $0.name == config }?
+            .value
     }
 
-    private func list(_ request: DescribeConfigsRequest, at broker: BrokerID?, about subject: String) throws
+    private func list(_ type: Int8, _ name: String, from route: AdminRoute, about subject: String) throws
         -> JSON
     {
-        var request = request
-        request.includeDocumentation = true
-        let results = try call.kafka.call(request, to: broker).results
-        for result in results { try APIError.check(result.errorCode, result.errorMessage, about: subject) }
-        return call.page(results.flatMap(\.configs), key: \.name).json { config in
+        let configs = try APIError.about(subject) {
+            try call.admin.configs(type, name, from: route, withDocumentation: true)
+        }
+        return call.page(configs, key: \.name).json { config in
             let source =
                 switch ConfigSource(rawValue: config.configSource) {
                 case .topic: "topic"

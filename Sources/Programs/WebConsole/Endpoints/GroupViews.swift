@@ -16,29 +16,24 @@ struct GroupViews {
     init(_ call: APICall) { (self.call, queries) = (call, GroupQueries(call: call)) }
 
     func list() throws -> JSON {
-        var listed: [ListGroupsResponse.ListedGroup] = []
-        if queries.hasCoordinators {
-            let response = try call.admin.call(ListGroupsRequest())
-            try APIError.check(response.errorCode, about: "groups")
-            listed = response.groups
-        }
+        var listed = try queries.list()
         // The metrics name only groups that have a lag.
         if call.text("topic") != nil || call.caller.isRestricted {
-            let (topic, details) = (call.text("topic"), try details(of: listed.map(\.groupId)))
+            let (topic, details) = (call.text("topic"), try details(of: listed.map(\.id)))
             listed = listed.filter {
-                details[$0.groupId.exact]?.positions.contains { $0.place.topic == topic ?? $0.place.topic }
+                details[$0.id.exact]?.positions.contains { $0.place.topic == topic ?? $0.place.topic }
                     == true
             }
         }
-        let page = call.page(listed, key: \.groupId)
-        let details = try details(of: page.items.map(\.groupId))
+        let page = call.page(listed, key: \.id)
+        let details = try details(of: page.items.map(\.id))
         let lags = try GroupLags(details.values.flatMap(\.positions), PartitionQueries(call))
         return page.json { group in
-            let own = details[group.groupId.exact]
-            let head: JSON = ["id": .string(group.groupId)]
+            let own = details[group.id.exact]
+            let head: JSON = ["id": .string(group.id)]
             return head.adding(
                 call.unlessRestricted([
-                    "type": .string(group.groupType.lowercased()), "state": .string(group.groupState),
+                    "type": .string(group.type), "state": .string(group.state),
                     "members": .of(own?.group.members.count),
                 ])
             ).adding(Self.totals(of: own?.positions, lags))

@@ -129,12 +129,9 @@ struct TopicViews {
     }
 
     private func cleanupPolicies(of names: [String]) throws -> [String: String] {
-        var request = AdminRequests.describeTopicConfigs(
-            names.filter { call.allows(Access(.describeConfigs, topic: $0)) })
+        let request = AdminRequests.describeTopicConfigs(
+            names.filter { call.allows(Access(.describeConfigs, topic: $0)) }, keys: ["cleanup.policy"])
         if call.caller.isRestricted || request.resources.isEmpty { return [:] }
-        for index in request.resources.indices {
-            request.resources[index].configurationKeys = ["cleanup.policy"]
-        }
         return try call.kafka.call(request).results.reduce(into: [:]) {
             $0[$1.resourceName] = $1.configs.first?.value
         }

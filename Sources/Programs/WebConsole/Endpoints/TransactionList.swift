@@ -13,27 +13,18 @@ struct TransactionList {
     let call: APICall
 
     func json() throws -> JSON {
-        var listed: [ListTransactionsResponse.TransactionState] = []
-        if call.image.topic(named: TopicName.transactionState) != nil {
-            var request = ListTransactionsRequest()
-            request.stateFilters = call.parameters["open"]?.isTrue == true ? Self.openStates : []
-            let response = try call.admin.call(request)
-            try APIError.check(response.errorCode, about: "transactions")
-            listed = response.transactionStates
-        }
-        let page = call.page(listed, key: \.transactionalId)
-        var request = DescribeTransactionsRequest()
-        request.transactionalIds = page.items.map(\.transactionalId)
-        let states =
-            page.items.isEmpty
-            ? [] : try call.kafka.call(request).transactionStates.filter { $0.errorCode == 0 }
+        let operations = TransactionOperations(call.admin)
+        let hasCoordinators = call.image.topic(named: TopicName.transactionState) != nil
+        let wanted = call.parameters["open"]?.isTrue == true ? Self.openStates : []
+        let page = call.page(hasCoordinators ? try operations.list(states: wanted) : [], key: \.id)
+        let states = try operations.describe(page.items.map(\.id)).filter { $0.errorCode == 0 }
         let described = Dictionary(states.map { ($0.transactionalId.exact, $0) }) { first, _ in first }
         return page.json { entry in
-            let own = described[entry.transactionalId.exact]
-            let state = own?.transactionState ?? entry.transactionState
+            let own = described[entry.id.exact]
+            let state = own?.transactionState ?? entry.state
             return [
-                "transactionalId": .string(entry.transactionalId), "state": .string(state),
-                "producerId": .int(entry.producerId),
+                "transactionalId": .string(entry.id), "state": .string(state),
+                "producerId": .int(entry.producerID),
                 "producerEpoch": .of(own?.producerEpoch), "timeoutMs": .of(own?.transactionTimeoutMs),
                 "startTime": Self.openStates.contains(state) ? .of(own?.transactionStartTimeMs) : .null,
                 "topics": .array(

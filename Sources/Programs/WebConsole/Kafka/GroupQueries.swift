@@ -23,6 +23,10 @@ struct GroupQueries {
     var operations: GroupOperations { GroupOperations(call.admin) }
     var hasCoordinators: Bool { call.image.topic(named: TopicName.consumerOffsets) != nil }
 
+    func list(types: [String] = []) throws -> [GroupOperations.Listed] {
+        hasCoordinators ? try APIError.about("groups") { try operations.list(types: types) } : []
+    }
+
     func describe(_ ids: [String], withHistory: Bool = false) throws -> Results<DescribedGroup> {
         named(try operations.describe(ids, withHistory: withHistory))
     }
@@ -42,7 +46,7 @@ struct GroupQueries {
         }
     }
 
-    private func named<Value>(_ results: GroupOperations.Results<Value>) -> Results<Value> {
+    func named<Value>(_ results: GroupOperations.Results<Value>) -> Results<Value> {
         results.reduce(into: [:]) { found, entry in
             found[entry.key] = entry.value.mapError { APIError($0.code, about: "group \(entry.key)") }
         }

@@ -24,15 +24,7 @@ struct PartitionQueries {
 
     /// Includes the entries with errors. Never creates a topic.
     func metadata(of names: [String]) throws -> [Topic] {
-        if names.isEmpty { return [] }
-        var request = MetadataRequest()
-        request.allowAutoTopicCreation = false
-        request.topics = names.map { name in
-            var topic = MetadataRequest.MetadataRequestTopic()
-            topic.name = name
-            return topic
-        }
-        return try call.kafka.call(request).topics
+        names.isEmpty ? [] : try call.kafka.call(AdminRequests.metadata(of: names)).topics
     }
 
     /// - Parameter name: default: the one in the path.
@@ -85,22 +77,10 @@ struct PartitionQueries {
         -> [TopicPartition: [BrokerID: Replica]]
     {
         guard places?.isEmpty != true, call.allows(Access(.describe, .cluster)) else { return [:] }
-        var request = DescribeLogDirsRequest()
-        request.topics = places.map { places in
-            Dictionary(grouping: places, by: \.topic).map { name, places in
-                var topic = DescribeLogDirsRequest.DescribableLogDirTopic()
-                (topic.topic, topic.partitions) = (name, places.map(\.partition))
-                return topic
-            }
-        }
+        let request = AdminRequests.describeLogDirs(of: places)
         var found: [TopicPartition: [BrokerID: Replica]] = [:]
         for (broker, response) in try call.kafka.callEach(request, on: runningBrokers, timeoutMs: timeoutMs) {
-            for topic in response.results.flatMap(\.topics) {
-                for partition in topic.partitions where !partition.isFutureKey {
-                    let place = TopicPartition(topic: topic.name, partition: partition.partitionIndex)
-                    found[place, default: [:]][broker] = partition
-                }
-            }
+            for (place, replica) in response.replicas { found[place, default: [:]][broker] = replica }
         }
         return found
     }

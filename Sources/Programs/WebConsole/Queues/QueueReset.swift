@@ -59,16 +59,9 @@ struct QueueReset {
     }
 
     private func alter(_ offsets: [(TopicPartition, Int64)]) throws {
-        let response = try call.admin.call(
-            AdminRequests.alterShareGroupOffsets(of: queue.group.name, to: offsets))
-        try APIError.check(response.errorCode, response.errorMessage, about: subject)
-        for topic in response.responses {
-            for result in topic.partitions {
-                try APIError.check(
-                    result.errorCode, result.errorMessage,
-                    about: "the offset of \(subject) in \(topic.topicName)-\(result.partitionIndex)")
-            }
-        }
+        let refusal = try GroupOperations(call.admin).setOffsets(ofShareGroup: queue.group.name, to: offsets)
+        guard let (place, code, message) = refusal else { return }
+        throw APIError(code, message, about: place.map { "the offset of \(subject) in \($0)" } ?? subject)
     }
 
     private static func json(_ plan: QueueResetPlan) -> JSON {

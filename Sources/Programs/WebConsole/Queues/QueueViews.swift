@@ -18,19 +18,9 @@ struct QueueViews {
     private var mayHaveQueues: Bool { queries.hasCoordinators && call.image.supportsShareGroups }
 
     func list() throws -> JSON {
-        var listed: [ListGroupsResponse.ListedGroup] = []
-        if mayHaveQueues {
-            var request = ListGroupsRequest()
-            request.typesFilter = ["share"]
-            let response = try call.admin.call(request)
-            try APIError.check(response.errorCode, about: "groups")
-            listed = response.groups
-        }
-        let page = call.page(listed, key: \.groupId)
-        let details = try details(of: page.items.map(\.groupId))
-        return page.json {
-            summary($0.groupId, state: $0.groupState, try? details[$0.groupId.exact]?.get())
-        }
+        let page = call.page(mayHaveQueues ? try queries.list(types: ["share"]) : [], key: \.id)
+        let details = try details(of: page.items.map(\.id))
+        return page.json { summary($0.id, state: $0.state, try? details[$0.id.exact]?.get()) }
     }
 
     func describe() throws -> JSON {
@@ -62,18 +52,11 @@ struct QueueViews {
     private func details(of ids: [String]) throws -> [ExactText: Result<Details, APIError>] {
         let groups = try queries.describeShareGroups(ids)
         let described = ids.filter { (try? groups[$0.exact]?.get()) != nil }
-        let offsets =
-            described.isEmpty
-            ? [] : try call.admin.call(QueuePartition.request(for: described)).groups
-        let byID = Dictionary(offsets.map { ($0.groupId.exact, $0) }) { first, _ in first }
+        let partitions = queries.named(try queries.operations.partitions(ofShareGroups: described))
         return groups.mapValues { result in
-            result.flatMap { group in
-                guard let found = byID[group.name.exact], found.errorCode == 0 else {
-                    let code =
-                        byID[group.name.exact].map { ErrorCode.of($0.errorCode) } ?? .coordinatorNotAvailable
-                    return .failure(APIError(code, about: "group \(group.name)"))
-                }
-                return .success((group, QueuePartition.all(in: found)))
+            result.flatMap { group -> Result<Details, APIError> in
+                let missing = APIError(.coordinatorNotAvailable, about: "group \(group.name)")
+                return (partitions[group.name.exact] ?? .failure(missing)).map { (group, $0) }
             }
         }
     }

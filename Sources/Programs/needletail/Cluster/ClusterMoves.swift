@@ -5,6 +5,7 @@ import ClientRuntime
 import CommandSupport
 import Messages
 import Metadata
+import PlacementAdmin
 import Vocabulary
 
 struct ClusterCordon: ParsableCommand {
@@ -52,12 +53,12 @@ struct ClusterDrain: ParsableCommand {
     func run() throws {
         let session = try AdminSession(connection)
         let cluster = try ClusterSurvey(session)
-        let broker = cluster.brokers.first { $0.brokerId == id }
+        let broker = cluster.brokers.first { $0.id.value == id }
         // An unregistered broker can still be assigned replicas.
         guard broker != nil || !session.view.partitions(where: { $0.replicas.contains(id) }).isEmpty else {
             throw Failure.failed("broker \(id) does not exist; run 'needletail cluster brokers --fenced' to list the brokers")
         }
-        let plan = BalancePlan(brokers: cluster.candidates(leaving: id), partitions: cluster.partitions, evensOut: false)
+        let plan = cluster.plan(draining: BrokerID(id))
         if let stuck = plan.stuck.first {
             let others = plan.stuck.count > 1 ? " and \(count(plan.stuck.count - 1, "more partition"))" : ""
             throw Failure.failed(
@@ -174,62 +175,4 @@ struct MoveOptions: ParsableArguments {
         if parallel < 1 { throw ValidationError("--parallel must be at least 1.") }
         if let rate, rate.bytes < 1 { throw ValidationError("--rate must be at least 1 byte per second.") }
     }
-}
-
-/// Who is in the cluster, and what lies where.
-struct ClusterSurvey {
-    let brokers: [DescribeClusterResponse.DescribeClusterBroker]
-    let partitions: [BalancePlan.Partition]
-    /// The topics with uploaded records.
-    let tiered: Set<String>
-    private let cordoned: Set<Int32>
-
-    init(_ session: AdminSession) throws {
-        let view = try session.refresh(topics: nil)
-        var request = DescribeLogDirsRequest()
-        request.topics = nil
-        let directories = try session.callAll(request)
-        brokers = try session.call(AdminRequests.describeCluster(includeFenced: true), to: .any).brokers
-        var sizes: [TopicPartition: Int64] = [:]
-        var cordoned: Set<Int32> = []
-        var tiered: Set<String> = []
-        for (id, answer) in directories {
-            if !answer.acceptsReplicas { cordoned.insert(id.value) }
-            for topic in answer.results.flatMap(\.topics) {
-                for partition in topic.partitions where !partition.isFutureKey {
-                    sizes[TopicPartition(topic: topic.name, partition: partition.partitionIndex), default: 0].raise(to: partition.partitionSize)
-                    if partition.remoteBytes > 0, !TopicName.isInternal(topic.name) { tiered.insert(topic.name) }
-                }
-            }
-        }
-        self.cordoned = cordoned
-        self.tiered = tiered
-        // What is on its way counts as there.
-        var leaving: [TopicPartition: [Int32]] = [:]
-        for topic in try MoveOperations(session).ongoing().topics {
-            for partition in topic.partitions {
-                leaving[TopicPartition(topic: topic.name, partition: partition.partitionIndex)] = partition.removingReplicas
-            }
-        }
-        partitions = view.sortedTopics.flatMap { name, topic in
-            topic.partitions.enumerated().map { index, partition in
-                let place = TopicPartition(topic: name, partition: Int32(index))
-                let replicas = partition.replicas.filter { leaving[place]?.contains($0) != true }
-                return BalancePlan.Partition(
-                    PartitionName(topic: name, partition: Int32(index)), replicas: replicas.map { BrokerID($0) }, bytes: sizes[place] ?? 0)
-            }
-        }
-    }
-
-    func candidates(leaving id: Int32?) -> [BalancePlan.Broker] {
-        brokers.map { broker in
-            BalancePlan.Broker(
-                id: BrokerID(broker.brokerId), rack: broker.rack, leaves: broker.brokerId == id,
-                isCordoned: broker.isFenced || cordoned.contains(broker.brokerId))
-        }
-    }
-}
-
-extension Int64 {
-    fileprivate mutating func raise(to other: Int64) { self = Swift.max(self, other) }
 }

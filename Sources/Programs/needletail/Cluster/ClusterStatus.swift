@@ -142,8 +142,7 @@ struct ClusterBrokers: ParsableCommand {
 
     /// A broker is cordoned if all its log directories are (KIP-1066). One that does not tell has no entry.
     private func cordonStates(of ids: [Int32], _ session: AdminSession) throws -> [Int32: Bool] {
-        var request = DescribeLogDirsRequest()
-        request.topics = []
+        let request = AdminRequests.describeLogDirs(of: [])
         let results = try session.callEach(request, to: ids.map { .broker(BrokerID($0)) }, withinMs: min(3000, connection.requestTimeout))
         var states: [Int32: Bool] = [:]
         for (id, result) in zip(ids, results) {

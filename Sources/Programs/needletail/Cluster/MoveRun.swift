@@ -6,6 +6,7 @@ import CommandSupport
 import Glibc
 import Messages
 import Metadata
+import PlacementAdmin
 import Vocabulary
 
 /// Carries out moves, some at a time, and says how far it is.
@@ -68,7 +69,7 @@ struct MoveRun {
         while !waiting.isEmpty || !underWay.isEmpty {
             let next = waiting.prefix(options.parallel - underWay.count)
             waiting = waiting.dropFirst(next.count)
-            if !next.isEmpty { try operations.start(next.map { ($0.name.topic, $0.name.partition, $0.replicas.map(\.value)) }) }
+            if !next.isEmpty { try operations.start(Array(next)) }
             for move in next { underWay[move.name] = move }
             let open = try stillMoving(&warning)
             for (name, move) in underWay where !open.contains(name) {

@@ -90,10 +90,8 @@ struct StatusSurvey {
             $0.value.partitions.contains { $0.isr.count < $0.replicas.count }
         }
         if degraded.isEmpty { return }
-        var request = AdminRequests.describeTopicConfigs(degraded.keys.sorted())
-        for index in request.resources.indices {
-            request.resources[index].configurationKeys = ["min.insync.replicas"]
-        }
+        let request = AdminRequests.describeTopicConfigs(
+            degraded.keys.sorted(), keys: ["min.insync.replicas"])
         for result in try session.call(request, to: .any).results {
             facts.minInSync[result.resourceName] = result.configs.first?.value.flatMap { Int($0) }
         }
@@ -105,8 +103,7 @@ struct StatusSurvey {
     }
 
     private mutating func integerProperties(_ names: [String], of id: Int32) throws -> [String: Int] {
-        var request = AdminRequests.describeConfigs(AdminRequests.brokerResource, [String(id)])
-        request.resources[0].configurationKeys = names
+        let request = AdminRequests.describeConfigs(AdminRequests.brokerResource, [String(id)], keys: names)
         var values: [String: Int] = [:]
         for config in try call(request, on: [id])[id]?.results.first?.configs ?? [] {
             values[config.name] = config.value.flatMap { Int($0) }
@@ -115,8 +112,7 @@ struct StatusSurvey {
     }
 
     private mutating func readDirectories(of brokers: [Int32]) throws {
-        var request = DescribeLogDirsRequest()
-        request.topics = []
+        let request = AdminRequests.describeLogDirs(of: [])
         let property = "log.dir.min.free.bytes"
         for (id, response) in try call(request, on: brokers) {
             facts.offlineDirectories[id] = response.results.filter { $0.errorCode != 0 }.map(\.logDir)

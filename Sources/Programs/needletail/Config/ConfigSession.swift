@@ -27,17 +27,13 @@ struct ConfigSession {
 
     /// Sorted by name.
     func describe(_ target: ConfigTarget) throws -> [Config] {
-        var resource = DescribeConfigsRequest.DescribeConfigsResource()
-        (resource.resourceType, resource.resourceName) = (target.resource.kind.rawValue, target.resource.name)
-        resource.configurationKeys = nil
-        var request = DescribeConfigsRequest()
-        request.resources = [resource]
-        request.includeSynonyms = true
-        let response = try session.call(request, to: try destination(of: target))
-        for result in response.results {
-            try check(result.errorCode, result.errorMessage, target, operation: "describe-configs")
+        let (resource, route) = (target.resource, try destination(of: target))
+        do {
+            return try session.configs(resource.kind.rawValue, resource.name, from: route, withSynonyms: true)
+                .sorted { $0.name < $1.name }
+        } catch ClientError.broker(let code, let message) {
+            throw failure(code, message, target, operation: "describe-configs")
         }
-        return response.results.flatMap(\.configs).sorted { $0.name < $1.name }
     }
 
     /// Applies all changes or none.
@@ -45,25 +41,17 @@ struct ConfigSession {
     func alter(_ target: ConfigTarget, _ changes: [(name: String, value: String?)], validatesOnly: Bool)
         throws
     {
-        var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()
-        (resource.resourceType, resource.resourceName) = (target.resource.kind.rawValue, target.resource.name)
-        resource.configs = changes.map { change in
-            var config = IncrementalAlterConfigsRequest.AlterableConfig()
-            (config.name, config.value) = (change.name, change.value)
-            config.configOperation = (change.value == nil ? ConfigAlteration.Operation.delete : .set).rawValue
-            return config
-        }
-        var request = IncrementalAlterConfigsRequest()
-        request.resources = [resource]
+        var request = AdminRequests.alterConfigs(
+            target.resource.kind.rawValue, target.resource.name,
+            set: changes.compactMap { name, value in value.map { (name, $0) } },
+            delete: changes.filter { $0.value == nil }.map(\.name))
         request.validateOnly = validatesOnly
-        let response = try session.call(request, to: try destination(of: target))
-        for result in response.responses {
-            let hint =
-                result.errorCode == ErrorCode.invalidRequest.rawValue
-                ? changes.lazy.compactMap { Self.hint(for: $0.name, target) }.first : nil
-            try check(
-                result.errorCode, result.errorMessage.map { $0 + (hint ?? "") }, target,
-                operation: "alter-configs")
+        do { try session.alter(request, at: destination(of: target)) } catch let error as ResourceError {
+            let hints =
+                error.code == .invalidRequest ? changes.compactMap { Self.hint(for: $0.name, target) } : []
+            throw failure(
+                error.code, error.message.map { $0 + (hints.first ?? "") }, target, operation: "alter-configs"
+            )
         }
     }
 
@@ -104,12 +92,13 @@ struct ConfigSession {
         return .broker(BrokerID(id))
     }
 
-    private func check(_ code: Int16, _ message: String?, _ target: ConfigTarget, operation: String) throws {
-        guard code != 0 else { return }
-        if case .topic(let name) = target { throw Failure.failed(topicProblem(name, .of(code), message)) }
+    private func failure(_ code: ErrorCode, _ message: String?, _ target: ConfigTarget, operation: String)
+        -> ExitCode
+    {
+        if case .topic(let name) = target { return Failure.failed(topicProblem(name, code, message)) }
         let resource = target.resource.kind == .group ? "the group" : "the cluster"
-        throw Failure.failed(
-            "\(target.label): \(brokerProblem(.of(code), message, needs: "\(operation) on \(resource)"))")
+        return Failure.failed(
+            "\(target.label): \(brokerProblem(code, message, needs: "\(operation) on \(resource)"))")
     }
 
     private static func hint(for name: String, _ target: ConfigTarget) -> String? {

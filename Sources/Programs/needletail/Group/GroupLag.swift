@@ -135,7 +135,8 @@ extension GroupSession {
             var open = places
             // An answer holds one batch at least; where batches are large it takes several.
             while !open.isEmpty {
-                guard let response = session.callIfReachable(Self.fetch(open, offsets), to: .broker(leader), versionMax: 11) else { break }
+                let request = AdminRequests.fetch(Dictionary(uniqueKeysWithValues: open.map { ($0, offsets[$0]!) }), partitionBytesMax: 16 << 10)
+                guard let response = session.callIfReachable(request, to: .broker(leader), versionMax: 11) else { break }
                 let before = found.count
                 for topic in response.responses {
                     for part in topic.partitions {
@@ -148,23 +149,6 @@ extension GroupSession {
             }
         }
         return found
-    }
-
-    private static func fetch(_ places: [TopicPartition], _ offsets: [TopicPartition: Int64]) -> FetchRequest {
-        var request = FetchRequest()
-        (request.replicaId, request.maxWaitMs, request.minBytes, request.maxBytes) = (-1, 0, 0, 8 << 20)
-        (request.sessionId, request.sessionEpoch) = (0, -1)
-        request.topics = Dictionary(grouping: places, by: \.topic).sorted { $0.key < $1.key }.map { name, places in
-            var topic = FetchRequest.FetchTopic()
-            topic.topic = name
-            topic.partitions = places.map { place in
-                var part = FetchRequest.FetchPartition()
-                (part.partition, part.currentLeaderEpoch, part.fetchOffset, part.partitionMaxBytes) = (place.partition, -1, offsets[place]!, 16 << 10)
-                return part
-            }
-            return topic
-        }
-        return request
     }
 
     private static func time(of offset: Int64, in records: [UInt8]) -> Timestamp? {

@@ -1,3 +1,4 @@
+import Admin
 import Client
 import ClientRuntime
 import CommandSupport
@@ -16,24 +17,16 @@ struct TieredSizes {
     /// Omits a partition whose leader is Kafka, denies the request, or does not respond soon.
     init(of places: [TopicPartition], _ session: AdminSession) throws {
         if places.isEmpty { return }
-        var request = DescribeLogDirsRequest()
-        request.topics = Dictionary(grouping: places, by: \.topic).map { name, places in
-            var topic = DescribeLogDirsRequest.DescribableLogDirTopic()
-            (topic.topic, topic.partitions) = (name, places.map(\.partition))
-            return topic
-        }
+        let request = AdminRequests.describeLogDirs(of: places)
         let view: ClusterView = session.view
         let leaders: [BrokerID] = Set(places.compactMap { view[$0]?.leader }).sorted().filter {
             $0 != BrokerID.none
         }
         let results = try session.callEach(request, to: leaders.map { .broker($0) }, withinMs: Self.timeoutMs)
         for case (let leader, .success(let response)) in zip(leaders, results) {
-            for topic in response.results.flatMap(\.topics) {
-                for replica in topic.partitions where replica.remoteBytes >= 0 {
-                    let place = TopicPartition(topic: topic.name, partition: replica.partitionIndex)
-                    if view[place]?.leader == leader { replicas[place] = replica }
-                    topics.insert(topic.name)
-                }
+            for (place, replica) in response.replicas where replica.remoteBytes >= 0 {
+                if view[place]?.leader == leader { replicas[place] = replica }
+                topics.insert(place.topic)
             }
         }
     }

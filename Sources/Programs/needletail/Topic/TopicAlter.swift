@@ -5,6 +5,7 @@ import ClientRuntime
 import CommandSupport
 import Messages
 import Metadata
+import PlacementAdmin
 import Vocabulary
 
 struct TopicAlter: ParsableCommand {

@@ -100,7 +100,7 @@ struct TopicReassign: ParsableCommand {
     }
 
     private func submit(_ plan: [Assignment], _ session: AdminSession) throws {
-        let request = cancel ? AdminRequests.reassign(name!, plan.map(\.partition), to: nil) : AdminRequests.reassign(plan)
+        let request = AdminRequests.reassign(plan.map { ($0.topic, $0.partition, cancel ? nil : $0.replicas) })
         for topic in try session.call(request).responses {
             for answer in topic.partitions where answer.errorCode != 0 {
                 throw Failure.failed("\(topic.name)-\(answer.partitionIndex): \(brokerProblem(.of(answer.errorCode), answer.errorMessage))")

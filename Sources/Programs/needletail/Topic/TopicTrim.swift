@@ -138,21 +138,12 @@ struct TopicTrim: ParsableCommand {
             Dictionary(uniqueKeysWithValues: changes.map { ($0.place, error) })
         }
         if leader == .none { return failing(.broker(.leaderNotAvailable, nil)) }
-        var topic = DeleteRecordsRequest.DeleteRecordsTopic()
-        topic.name = name
-        topic.partitions = changes.map { change in
-            var part = DeleteRecordsRequest.DeleteRecordsPartition()
-            (part.partitionIndex, part.offset) = (change.place.partition, change.offset)
-            return part
-        }
-        var request = DeleteRecordsRequest()
-        (request.topics, request.timeoutMs) = ([topic], Int32(clamping: connection.requestTimeout))
         var errors = failing(.malformed("no result for the partition"))
         do {
-            for result in try session.call(request, to: .broker(leader)).topics.flatMap(\.partitions) {
-                errors[TopicPartition(topic: name, partition: result.partitionIndex)] =
-                    result.errorCode == 0 ? nil : .broker(.of(result.errorCode), nil)
-            }
+            let results = try OffsetOperations(session).deleteRecords(
+                before: changes.map { ($0.place, $0.offset) }, at: leader,
+                timeoutMs: connection.requestTimeout)
+            for (place, code) in results { errors[place] = code == .none ? nil : .broker(code, nil) }
         } catch let error as ClientError {
             return failing(error)
         }

@@ -23,42 +23,25 @@ struct HangingTransaction {
 
 /// Questions about transactions, each to the broker that coordinates them, or to the partitions' leaders.
 final class TransactionSession {
-    struct Listed {
-        let id: String
-        let state: String
-        let producerID: Int64
-        let coordinator: BrokerID
-    }
-
     let session: AdminSession
 
     init(_ connection: ConnectionOptions) throws { session = try AdminSession(connection, acceptsStaleMetadata: false) }
 
-    func list(states: [String] = [], producers: [Int64] = [], pattern: String? = nil) throws -> [Listed] {
-        var request = ListTransactionsRequest()
+    func list(states: [String] = [], producers: [Int64] = [], pattern: String? = nil) throws -> [TransactionOperations.Listed] {
         let names = ["Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"]
         let states = states.map { state in names.first { $0.lowercased() == state.lowercased() } ?? state }
-        (request.stateFilters, request.producerIdFilters, request.transactionalIdPattern) = (states, producers, pattern)
-        var found: [Listed] = []
         try session.refresh()
-        for (broker, response) in try session.callAll(request, versionMin: pattern == nil ? 0 : 2) {
-            if let unknown = response.unknownStateFilters.first { throw Failure.failed("unknown state \(unknown); use one of \(names.joined(separator: ", "))") }
-            if response.errorCode == ErrorCode.policyViolation.rawValue {
-                throw Failure.failed("broker \(broker) has too many transactional ids for one response; filter them with --pattern or --state")
-            }
-            if response.errorCode != 0 { throw Failure.failed("broker \(broker): \(brokerProblem(.of(response.errorCode), nil))") }
-            found += response.transactionStates.map {
-                Listed(id: $0.transactionalId, state: $0.transactionState, producerID: $0.producerId, coordinator: broker)
-            }
+        do {
+            return try TransactionOperations(session).list(states: states, producers: producers, pattern: pattern)
+        } catch let error as TransactionOperations.UnknownStateError {
+            throw Failure.failed("unknown state \(error.state); use one of \(names.joined(separator: ", "))")
+        } catch let error as ResourceError where error.code == .policyViolation {
+            throw Failure.failed("\(error.resource) has too many transactional ids for one response; filter them with --pattern or --state")
         }
-        return found.sorted { $0.id.exact < $1.id.exact }
     }
 
     func describe(_ id: String) throws -> DescribeTransactionsResponse.TransactionState {
-        var request = DescribeTransactionsRequest()
-        request.transactionalIds = [id]
-        let response = try session.call(request, to: .transaction(id.exact))
-        guard let found = response.transactionStates.first else { throw Failure.failed("the broker's response does not include \(id)") }
+        guard let found = try TransactionOperations(session).describe([id]).first else { throw Failure.failed("the broker's response does not include \(id)") }
         return found
     }
 

@@ -1,18 +1,8 @@
+package import Admin
 import Client
 package import Messages
-package import Vocabulary
-import Wire
-
-/// A broker's refusal of a change to the named topic, partition or broker.
-package struct ResourceError: Error {
-    package let resource: String
-    package let code: ErrorCode
-    package let message: String?
-
-    static func check(_ code: Int16, _ message: String?, _ resource: String) throws {
-        if code != 0 { throw ResourceError(resource: resource, code: .of(code), message: message) }
-    }
-}
+package import Metadata
+import Vocabulary
 
 /// The steps of a drain or a rebalance.
 package struct MoveOperations {
@@ -35,12 +25,14 @@ package struct MoveOperations {
     package func cordon(_ id: Int32, _ isCordoned: Bool = true) throws {
         let name = "cordoned.log.dirs"
         try connection.alter(
-            AdminRequests.alterBrokerConfigs(
-                id, set: isCordoned ? [(name, "*")] : [], delete: isCordoned ? [] : [name]))
+            AdminRequests.alterConfigs(
+                AdminRequests.brokerResource, "\(id)", set: isCordoned ? [(name, "*")] : [],
+                delete: isCordoned ? [] : [name]))
     }
 
-    package func start(_ moves: [(topic: String, partition: Int32, replicas: [Int32])]) throws {
-        let response = try connection.call(AdminRequests.reassign(moves))
+    package func start(_ moves: [BalancePlan.Move]) throws {
+        let assignments = moves.map { ($0.name.topic, $0.name.partition, $0.replicas.map(\.value)) }
+        let response = try connection.call(AdminRequests.reassign(assignments))
         try ResourceError.check(response.errorCode, response.errorMessage, "the reassignment")
         for topic in response.responses {
             // A topic that was deleted meanwhile is no failure.
@@ -105,19 +97,6 @@ package struct MoveOperations {
             // The topic was deleted during the move.
         } catch let error as ClientError where throttle.isBroker && error.isRetriable {
             // A stopped broker's rate has no effect once no topic is throttled.
-        }
-    }
-}
-
-extension AdminConnection {
-    /// A broker's own configuration is changed through that broker.
-    package func alter(_ request: IncrementalAlterConfigsRequest) throws {
-        let broker = request.resources.first { $0.resourceType == AdminRequests.brokerResource }.flatMap {
-            Int32($0.resourceName)
-        }
-        for result in try call(request, to: broker.map { .broker(BrokerID($0)) } ?? .controller).responses {
-            try ResourceError.check(
-                result.errorCode, result.errorMessage, broker.map { "broker \($0)" } ?? result.resourceName)
         }
     }
 }

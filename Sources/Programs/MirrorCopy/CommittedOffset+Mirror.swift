@@ -1,0 +1,18 @@
+package import Admin
+
+/// The leader epoch is not copied, because a consumer on the target would wait for the target to reach the source's.
+extension CommittedOffset {
+    /// An offset after the end of the copy would make a consumer reset its position.
+    package func limited(to copiedEnd: Int64) -> CommittedOffset {
+        CommittedOffset(offset: min(offset, copiedEnd), metadata: metadata)
+    }
+
+    /// Whether this offset of the source is to replace the target's.
+    ///
+    /// Consumers may already use the group on the target, so only the mirror's own commit is ever moved back.
+    /// - Parameter copied: what this process last gave the target, or found equal in both clusters.
+    package func replaces(_ current: CommittedOffset?, copied: CommittedOffset?) -> Bool {
+        guard let current else { return true }
+        return self != current && (offset > current.offset || current == copied)
+    }
+}
