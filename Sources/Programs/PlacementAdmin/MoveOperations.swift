@@ -6,11 +6,13 @@ import Vocabulary
 
 /// The steps of a drain or a rebalance.
 package struct MoveOperations {
-    /// The replication throttle that a broker or a topic had before a move.
+    /// The replication throttle that the cluster, a broker or a topic had before a move.
     package struct Throttle: Sendable {
         fileprivate let type: Int8
         fileprivate let resource: String
         fileprivate var values: [(name: String, value: String)] = []
+        /// The broker follows the cluster's rate, and gets none of its own.
+        fileprivate var inherits: Bool = false
 
         fileprivate var isBroker: Bool { type == AdminRequests.brokerResource }
         fileprivate var names: [String] {
@@ -49,7 +51,10 @@ package struct MoveOperations {
         return response
     }
 
-    /// Of the running brokers and these topics.
+    /// Of the cluster, the running brokers and these topics.
+    ///
+    /// A broker's own rate can be removed only while it runs, so a move sets the cluster's rate where possible. Some
+    /// Kafka releases ignore that one.
     package func throttles(of topics: [String]) throws -> [Throttle] {
         var results = try connection.retrying {
             try connection.runningBrokers.flatMap {
@@ -57,6 +62,13 @@ package struct MoveOperations {
                     AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\($0)"]), to: .broker($0)
                 ).results
             }
+        }
+        let isNeedletail = results.allSatisfy {
+            $0.configs.contains { $0.name == "log.dir.throttle.free.bytes" }
+        }
+        if isNeedletail {
+            results += try connection.call(AdminRequests.describeConfigs(AdminRequests.brokerResource, [""]))
+                .results
         }
         if !topics.isEmpty {
             results += try connection.call(AdminRequests.describeTopicConfigs(topics), to: .any).results
@@ -66,37 +78,45 @@ package struct MoveOperations {
             try ResourceError.check(
                 result.errorCode, result.errorMessage, "describe-configs on \(result.resourceName)")
             var throttle = Throttle(type: result.resourceType, resource: result.resourceName)
-            // These are the sources of a resource's own values.
+            let own: ConfigSource =
+                throttle.resource.isEmpty
+                ? .dynamicDefaultBroker : throttle.isBroker ? .dynamicBroker : .topic
             for config in result.configs
-            where throttle.names.contains(config.name) && config.configSource == (throttle.isBroker ? 2 : 1) {
+            where throttle.names.contains(config.name) && config.configSource == own.rawValue {
                 if let value = config.value { throttle.values.append((config.name, value)) }
             }
+            throttle.inherits = isNeedletail && own == .dynamicBroker && throttle.values.isEmpty
             return throttle
         }
     }
 
     package func limit(_ throttles: [Throttle], toBytesPerSecond rate: Int64) throws {
-        for throttle in throttles {
+        for throttle in throttles where !throttle.inherits {
             try set(throttle, to: throttle.names.map { ($0, throttle.isBroker ? "\(rate)" : "*") })
         }
     }
 
     /// Continues after a failure, and then throws the first.
-    package func restore(_ throttles: [Throttle]) throws {
-        for result in throttles.map({ throttle in Result { try set(throttle, to: throttle.values) } }) {
-            try result.get()
-        }
+    /// - Returns: the stopped brokers that keep the move's rate.
+    package func restore(_ throttles: [Throttle]) throws -> [String] {
+        let results = throttles.map { throttle in Result { try set(throttle, to: throttle.values) } }
+        return try zip(throttles, results).filter { try !$1.get() && !$0.inherits }.map(\.0.resource)
     }
 
-    private func set(_ throttle: Throttle, to values: [(name: String, value: String)]) throws {
+    /// - Returns: false for a stopped broker.
+    @discardableResult
+    private func set(_ throttle: Throttle, to values: [(name: String, value: String)]) throws -> Bool {
         let unset = throttle.names.filter { name in !values.contains { $0.name == name } }
         do {
             try connection.alter(
                 AdminRequests.alterConfigs(throttle.type, throttle.resource, set: values, delete: unset))
         } catch let error as ResourceError where error.code == .unknownTopicOrPartition {
             // The topic was deleted during the move.
-        } catch let error as ClientError where throttle.isBroker && error.isRetriable {
-            // A stopped broker's rate has no effect once no topic is throttled.
+        } catch let error as ClientError
+            where throttle.isBroker && !throttle.resource.isEmpty && error.isRetriable
+        {
+            return false
         }
+        return true
     }
 }

@@ -104,7 +104,7 @@ struct BrokerEndpoints {
             }
             // The audit log has each refusal.
             for _ in 0..<60 {
-                if (try? operations.restore(throttles)) != nil { return }
+                if (try? operations.restore(throttles)) == [] { return }
                 sleep(1)
             }
         }.detach()

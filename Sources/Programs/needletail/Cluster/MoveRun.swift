@@ -45,14 +45,22 @@ struct MoveRun {
         } catch {
             complain("Reassignments in progress will continue. Run the command again to move the rest.")
             // After an interrupt the session asks for nothing more.
-            try MoveOperations(AdminSession(connection, knownBrokers: Array(session.view.brokers.values))).restore(before)
+            try restore(before, AdminSession(connection, knownBrokers: Array(session.view.brokers.values)))
             throw error
         }
-        try operations.restore(before)
+        try restore(before, session)
         // Who was put first shall lead.
         let names = Set(moves.map(\.name.topic)).sorted().map { topic in (topic, cluster.partitions.count { $0.name.topic == topic }) }
         _ = try session.call(AdminRequests.elect(names, unclean: false))
         print("\(count(moves.count, "partition")) and \(sizeText(bytes)) moved")
+    }
+
+    private func restore(_ throttles: [MoveOperations.Throttle], _ session: AdminSession) throws {
+        for id in try MoveOperations(session).restore(throttles) {
+            complain(
+                "warning: broker \(id) has stopped, and keeps this command's --rate; once it runs, correct its "
+                    + "replication.throttled.rate values with 'needletail config set --broker \(id)'")
+        }
     }
 
     private func move(_ moves: [BalancePlan.Move], _ bytes: Int64) throws {
