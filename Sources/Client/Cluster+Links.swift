@@ -83,6 +83,16 @@ extension Cluster {
         for token in tokens { fail(token, error) }
     }
 
+    /// Fails the calls in flight. The next call connects without a backoff.
+    /// - Returns: false, and does nothing, unless the link is ready.
+    mutating func disconnect(_ broker: BrokerID) -> Bool {
+        guard let id = peers[.broker(broker)]?.link, let link = links[id], link.state == .ready else { return false }
+        (links[id], owners[id], peers[.broker(broker)]) = (nil, nil, nil)
+        effects.append(.close(id))
+        for token in link.waitingTokens { fail(token, .unreachable("the request was cancelled")) }
+        return true
+    }
+
     private mutating func bootstrapLost(_ link: Link, _ error: ClientError) {
         bootstrapTurn += 1
         bootstrapFailures += 1

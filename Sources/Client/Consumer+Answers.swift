@@ -10,6 +10,12 @@ extension Consumer {
         return request
     }
 
+    /// They are sent again without a backoff, and their failures are ignored.
+    mutating func cancelRequests(to broker: BrokerID) {
+        for (token, request) in requests where request.broker == broker { _ = end(token) }
+        sessions[broker]?.reopen()
+    }
+
     @_optimize(none)
     mutating func listed(
         _ token: Int, _ response: ListOffsetsResponse, _ effects: inout [Effect], at now: Instant

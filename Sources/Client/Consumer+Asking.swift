@@ -32,7 +32,7 @@ extension Consumer {
         if bufferedBytes < settings.prefetchBytesMax {
             let fetching = Set(requests.values.filter(\.isFetch).map(\.broker))
             for broker in reads.keys.sorted() where !fetching.contains(broker) {
-                effects.append(fetch(reads[broker]!, broker, view))
+                effects.append(fetch(reads[broker]!, broker, view, isLongPoll: now >= shortWaitsUntil))
             }
         }
         if isLeaderless { effects.append(.refreshMetadata) }
@@ -43,9 +43,9 @@ extension Consumer {
         effects.append(.failed(place, error))
     }
 
-    private mutating func begin(_ places: [TopicPartition], _ broker: BrokerID, isFetch: Bool) -> Int {
+    private mutating func begin(_ places: [TopicPartition], _ broker: BrokerID, isFetch: Bool, isLongPoll: Bool = false) -> Int {
         lastToken += 1
-        requests[lastToken] = Request(broker: broker, places: places, isFetch: isFetch)
+        requests[lastToken] = Request(broker: broker, places: places, isFetch: isFetch, isLongPoll: isLongPoll)
         for place in places {
             lanes[place]!.isBusy = true
             lanes[place]!.notBefore = nil
@@ -70,8 +70,7 @@ extension Consumer {
         return .listOffsets(request, to: broker, token: begin(places, broker, isFetch: false))
     }
 
-    private mutating func fetch(_ places: [TopicPartition], _ broker: BrokerID, _ view: ClusterView) -> Effect
-    {
+    private mutating func fetch(_ places: [TopicPartition], _ broker: BrokerID, _ view: ClusterView, isLongPoll: Bool) -> Effect {
         let byName = places.contains { (view.topics[$0.topic]?.id ?? .zero) == .zero }
         var wanted: [TopicPartition: FetchSession.Wish] = [:]
         for place in places {
@@ -85,7 +84,7 @@ extension Consumer {
         let (changed, forgotten) = session.plan(wanted)
         var request = FetchRequest()
         request.isolationLevel = isolationLevel
-        request.maxWaitMs = settings.maxWaitMs
+        request.maxWaitMs = isLongPoll ? settings.maxWaitMs : min(settings.maxWaitMs, Self.shortWaitMs)
         request.minBytes = settings.minBytes
         request.maxBytes = settings.fetchBytesMax
         request.sessionId = session.id
@@ -99,7 +98,7 @@ extension Consumer {
             return topic
         }
         sessions[broker] = session
-        return .fetch(request, byName: byName, to: broker, token: begin(places, broker, isFetch: true))
+        return .fetch(request, byName: byName, to: broker, token: begin(places, broker, isFetch: true, isLongPoll: isLongPoll))
     }
 
     private func topics(

@@ -63,6 +63,7 @@ package struct Consumer: Sendable {
         let broker: BrokerID
         let places: [TopicPartition]
         let isFetch: Bool
+        var isLongPoll: Bool = false
         /// Given up since: what comes of them is of no use, even if they are read again by then.
         var dropped: Set<TopicPartition> = []
     }
@@ -75,6 +76,10 @@ package struct Consumer: Sendable {
     var sessions: [BrokerID: FetchSession] = [:]
     var requests: [Int: Request] = [:]
     var lastToken = 0
+    /// Until then, a Fetch waits at most `shortWaitMs`. See `ConsumerClient.expedite`.
+    var shortWaitsUntil: Instant = Instant(nanoseconds: .min)
+
+    static let shortWaitMs: Int32 = 20
 
     package init(_ settings: Settings) { self.settings = settings }
 

@@ -22,6 +22,16 @@ package struct ConsumerClient: ClientMachine, Sendable {
         consumer.assign(place, from: start, until: stop)
     }
 
+    /// Keeps a newly assigned partition from waiting behind a long poll, which only closing its connection can end.
+    /// The polls of the next seconds are short, so that frequent seeks do not reconnect each time.
+    package mutating func expedite(_ place: TopicPartition, at now: Instant) {
+        consumer.shortWaitsUntil = now.adding(milliseconds: 2000)
+        guard let leader = cluster.view[place]?.leader,
+            consumer.requests.values.contains(where: { $0.broker == leader && $0.isLongPoll })
+        else { return }
+        if cluster.disconnect(leader) { consumer.cancelRequests(to: leader) }
+    }
+
     package mutating func unassign(_ place: TopicPartition) { consumer.unassign(place) }
 
     /// What was read, oldest first. A `woke` event should follow, so that reading goes on.

@@ -132,6 +132,13 @@ struct AssignedPartitions {
         restart(place)
     }
 
+    /// A partition whose seek has no offset yet.
+    var unresolvedSeek: TopicPartition? {
+        slots.values.first { slot in
+            if case .offset = slot.position { false } else { slot.isSought && !slot.isRevoked }
+        }?.place
+    }
+
     mutating func setPaused(_ isPaused: Bool, _ places: [TopicPartition]) {
         for place in places where isPaused ? paused.insert(place).inserted : paused.remove(place) != nil {
             restart(place)

@@ -64,6 +64,7 @@ public final class Consumer: AsyncSequence, Sendable {
     private let group: String?
     private let topics: Set<String>
     private let ends: [Promise<Void>]
+    private let requestTimeout: Duration
     let acceptsTransactions: Bool
 
     /// Starts reading in the background. Without a group, it reads all partitions and commits nothing.
@@ -86,7 +87,7 @@ public final class Consumer: AsyncSequence, Sendable {
         (self.group, self.topics, acceptsTransactions) = (
             group, Set(topics), group != nil && !options.commitsAutomatically
         )
-        commits = try Inbox()
+        (commits, requestTimeout) = (try Inbox(), configuration.requestTimeout)
         buffer = try RecordBuffer(start: options.start.start, hasGroup: group != nil)
         var ends = [
             startThread("nt-consumer") { [buffer] in
@@ -138,12 +139,13 @@ public final class Consumer: AsyncSequence, Sendable {
         }
     }
 
-    /// Commits all records that the consumer has returned.
+    /// Commits all records that the consumer has returned, and the positions of its seeks.
     /// - Throws: `conflict` if some of their partitions have moved to another member. The others are committed.
     public func commit() async throws {
         try require(group != nil, "a consumer without a group cannot commit")
         if buffer.isClosed { throw NeedletailError.closed }
         defer { extendLifetime(self) }
+        try await resolveSeeks()
         if case let positions = buffer.withPartitions({ $0.uncommitted(includesHeld: true) }),
             !positions.isEmpty
         {
@@ -174,6 +176,19 @@ public final class Consumer: AsyncSequence, Sendable {
     /// Continues paused partitions after their last returned record.
     public func resume(_ partitions: some Sequence<Partition>) {
         buffer.withPartitions { $0.setPaused(false, partitions.map(\.place)) }
+    }
+
+    /// Waits until the fetcher has looked up the offsets of positions such as `latest`.
+    func resolveSeeks() async throws {
+        let deadline = ContinuousClock.now + requestTimeout
+        while let place = buffer.withPartitions({ $0.unresolvedSeek }) {
+            if buffer.isClosed { throw NeedletailError.closed }
+            guard ContinuousClock.now < deadline else {
+                throw NeedletailError(
+                    .unavailable, "\(place): cannot look up the offset of the seek; nothing was committed")
+            }
+            try await Task.sleep(for: .milliseconds(5))
+        }
     }
 
     private func stop() {

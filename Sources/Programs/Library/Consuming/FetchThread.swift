@@ -65,13 +65,11 @@ final class FetchThread {
     }
 
     private func synchronize(_ client: inout ConsumerClient, _ partitions: inout AssignedPartitions) {
-        if partitions.hasRoom {
-            for chunk in client.takeChunks() { partitions.add(chunk) }
-            for place in unlocated {
-                guard let offset = client.consumer.position(of: place) else { continue }
-                partitions.didLocate(place, at: offset)
-                unlocated.remove(place)
-            }
+        if partitions.hasRoom { for chunk in client.takeChunks() { partitions.add(chunk) } }
+        for place in unlocated {
+            guard let next = client.consumer.position(of: place) else { continue }
+            partitions.didLocate(place, at: client.consumer.chunks.first { $0.place == place }?.from ?? next)
+            unlocated.remove(place)
         }
         for (place, start) in partitions.takeChanges() {
             client.unassign(place)
@@ -79,6 +77,7 @@ final class FetchThread {
             unlocated.remove(place)
             guard let start else { continue }
             client.assign(place, from: start, until: .never)
+            client.expedite(place, at: now())
             unlocated.insert(place)
         }
     }

@@ -142,6 +142,7 @@ public final class Producer: Sendable {
             try await begun.value()
             let value = try await body(Transaction(producer: self, number: number))
             try await flush()
+            try await consumer?.resolveSeeks()
             try Task.checkCancellation()
             let consumed = try consumer?.positionsForTransaction()
             try await queue.post { .commit(consumed?.offsets, $0) }.valueIgnoringCancellation()
