@@ -36,7 +36,9 @@ def test_configs_take_durations_and_sizes(cli, topic):
     )
     cli("config", "set", "--topic", topic, "retention.bytes=2TB")
     for wrong in "retention.ms=7x", "retention.ms=0.1ms", "retention.ms=1GB", "retention.bytes=7d":
-        cli("topic", "alter", topic, "-c", wrong, code=1)
+        units = "ms, s, m, h and d" if ".ms=" in wrong else "GiB and TiB"
+        assert units in cli("topic", "alter", topic, "-c", wrong, code=1).stderr
+    assert "GiB and TiB" in cli("cluster", "rebalance", "--rate", "5mb", code=64).stderr
     shown = cli("topic", "describe", topic).stdout
     assert all(f"={number}" in shown for number in (604800000, 1572864, 90000, 2 * 10**12))
     cli("produce", topic, "--header", "timeout.ms=7d", stdin="x\n")
@@ -47,7 +49,7 @@ def test_properties_on_the_command_line_override_the_file(broker, tmp_path):
     (file := tmp_path / "client.properties").write_text("security.protocol=SSL\n")
     command = ("cluster", "brokers", "-X", f"bootstrap.servers={broker.bootstrap}")
     assert broker.bootstrap in run(*command, "--command-config", file, "-X", "security.protocol=plaintext").stdout
-    assert "acks has no effect" in run(*command, "-X", "acks=1").stderr
+    assert "acks has no effect" in run(*command, "-Xacks=1").stderr
     assert "-X: security.protocl" in run(*command, "-X", "security.protocl=SSL", code=1).stderr
     assert "hunter2" not in run(*command, "-X", "hunter2", code=64).stderr
 

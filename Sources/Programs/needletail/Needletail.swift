@@ -29,7 +29,7 @@ struct Needletail: ParsableCommand {
             return print("\(String(cString: nt_release_number())) (commit \(String(cString: nt_build_commit())))")
         }
         do {
-            var command = try parseAsRoot(Array(arguments.dropFirst()))
+            var command = try parseAsRoot(separatingProperties(arguments.dropFirst()))
             try command.run()
         } catch {
             if let code = reportAdminError(error) { exit(withError: code) }
@@ -38,6 +38,15 @@ struct Needletail: ParsableCommand {
             report(error, isUsageError: code == .validationFailure)
             exit(withError: code)
         }
+    }
+
+    /// The parser would take `-Xname=value` for an option named `Xname`.
+    private static func separatingProperties(_ words: ArraySlice<String>) -> [String] {
+        let options = words.prefix { $0 != "--" }
+        return options.flatMap { word -> [String] in
+            let property = String(word.dropFirst(2))
+            return word.hasPrefix("-X") && NameAndValue(argument: property) != nil ? ["-X", property] : [word]
+        } + words[options.endIndex...]
     }
 
     /// The parser would print the error unescaped, and it may quote an argument or a server's message.
@@ -51,6 +60,10 @@ struct Needletail: ParsableCommand {
         complain(lines.prefix(joined).joined(separator: "\n"))
         for (flag, ours) in kafkaFlags where message(for: error).hasPrefix("Unknown option '\(flag)'") {
             complain("The equivalent of Kafka's \(flag) is \(ours).")
+        }
+        let quoted = message(for: error).split(separator: "'")
+        if quoted.count > 1, quoted[0] == "The value ", ConfigPair.hasUnit(String(quoted[1])) {
+            complain("Durations take the units \(TimeSpan.unitNames). Sizes take \(ByteSize.unitNames).")
         }
         for line in lines.dropFirst(joined) { writeLine(TerminalLine(relaying: line), to: STDERR_FILENO) }
     }

@@ -4,6 +4,8 @@ import Vocabulary
 
 /// `1024`, `1KiB`, `256KiB`, `1MiB`, `1kB`, `1MB`.
 package struct ByteSize: ExpressibleByArgument {
+    package static let unitNames: String = "B, kB, MB, GB, TB, KiB, MiB, GiB and TiB"
+
     package let bytes: Int
 
     package init(_ bytes: Int) { self.bytes = bytes }
@@ -29,6 +31,8 @@ package struct ByteSize: ExpressibleByArgument {
 
 /// `10`, `10s`, `500ms`, `2m`, `3h`, `7d`.
 package struct TimeSpan: ExpressibleByArgument {
+    package static let unitNames: String = "ms, s, m, h and d"
+
     package let milliseconds: Int64
 
     package init(milliseconds: Int64) { self.milliseconds = milliseconds }

@@ -12,16 +12,32 @@ package struct ConfigPair: ExpressibleByArgument {
 
     /// Nil leaves the text to the broker. A fraction of a unit is never rounded to 0, which would delete everything.
     private static func number(_ text: String, for name: String) -> Int64? {
-        let (words, amount) = (name.split(separator: "."), text.prefix { $0.isNumber || $0 == "." })
-        guard case let unit = text[amount.endIndex...], !unit.isEmpty, unit.allSatisfy(\.isLetter) else {
-            return nil
-        }
+        guard hasUnit(text) else { return nil }
         var number: Int64?
-        if words.last == "ms" {
+        if name.hasSuffix(".ms") {
             number = TimeSpan(argument: text)?.milliseconds
-        } else if words.contains("bytes") || name.hasSuffix(".throttled.rate") {
+        } else if isSize(name) {
             number = ByteSize(argument: text).map { Int64($0.bytes) }
         }
-        return number == 0 && Double(amount) != 0 ? nil : number
+        return number == 0 && Double(text.prefix { !$0.isLetter }) != 0 ? nil : number
+    }
+
+    private static func isSize(_ name: String) -> Bool {
+        name.split(separator: ".").contains("bytes") || name.hasSuffix(".throttled.rate")
+    }
+
+    /// A number and letters, which need not be a valid unit.
+    package static func hasUnit(_ text: String) -> Bool {
+        let unit = text.drop { $0.isNumber || $0 == "." }
+        return !unit.isEmpty && unit.count < text.count && unit.allSatisfy(\.isLetter)
+    }
+
+    /// What to append to a broker's "Invalid value 7x for configuration retention.ms: Not a number of type LONG".
+    static func unitHint(for message: String) -> String {
+        guard message.contains(": Not a number"),
+            let name = message.prefix(while: { $0 != ":" }).split(separator: " ").last
+        else { return "" }
+        if name.hasSuffix(".ms") { return "; the units are \(TimeSpan.unitNames)" }
+        return isSize(String(name)) ? "; the units are \(ByteSize.unitNames)" : ""
     }
 }

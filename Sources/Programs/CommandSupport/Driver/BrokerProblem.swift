@@ -7,7 +7,9 @@ package import Vocabulary
 /// A broker's error for a person. An authorization error also says what to do.
 /// - Parameter permission: what the request needs, such as "alter on the cluster", if the caller knows.
 package func brokerProblem(_ code: ErrorCode, _ message: String?, needs permission: String? = nil) -> String {
-    guard code.isAuthorizationFailure else { return "\(ClientError.broker(code, message))" }
+    guard code.isAuthorizationFailure else {
+        return "\(ClientError.broker(code, message))" + ConfigPair.unitHint(for: message ?? "")
+    }
     let need = permission.map { " (needs \($0))" } ?? ""
     return "\(code.name): permission denied\(need); \(ErrorCode.authorizationRemedy)"
 }
