@@ -238,8 +238,16 @@ let products: [String: (package: String, dependency: Package.Dependency)] = {
     ]
 }()
 
+/// A package that depends on this one may use the same names for its own purposes, and can only select the library.
+func buildVariable(_ name: String) -> String? {
+    let current = getcwd(nil, 0)
+    defer { free(current) }
+    let isRoot = current.map { (String(cString: $0) + "/").hasPrefix(Context.packageDirectory + "/") } ?? false
+    return Context.environment[name].flatMap { isRoot || name != "CANARIES" && $0 == "Needletail" ? $0 : nil }
+}
+
 let wanted: Set<String> = {
-    guard let list = Context.environment["MODULES"] ?? Context.environment["ROOMS"] else { return Set(modules.map(\.name)) }
+    guard let list = buildVariable("MODULES") ?? buildVariable("ROOMS") else { return Set(modules.map(\.name)) }
     var open = list.split(separator: ",").map(String.init)
     for name in open where !modules.contains(where: { $0.name == name }) && !tests.contains(where: { $0.name == name + "Tests" }) {
         fatalError("Unknown module \(name) in MODULES. Choose from: \(modules.map(\.name).joined(separator: ", ")).")
@@ -254,7 +262,7 @@ let wanted: Set<String> = {
 
 /// Planted bugs, which the simulator must find.
 let canaries: [SwiftSetting] =
-    switch Context.environment["CANARIES"]?.lowercased() ?? "" {
+    switch buildVariable("CANARIES")?.lowercased() ?? "" {
     case "": [.define("CANARIES", .when(configuration: .debug))]
     case "1", "true", "yes", "on": [.define("CANARIES")]
     case "0", "false", "no", "off": []

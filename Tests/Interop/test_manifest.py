@@ -47,3 +47,20 @@ def test_an_unknown_module_is_named(manifest):
     with pytest.raises(subprocess.CalledProcessError) as failure:
         manifest(MODULES="Recrods")
     assert "Unknown module Recrods" in failure.value.stderr
+
+
+def test_a_dependent_package_may_use_the_same_variables(tmp_path):
+    # Without its own dependencies, so that nothing is fetched.
+    (tmp_path / "needletail").mkdir()
+    (tmp_path / "needletail/Package.swift").write_text(
+        (ROOT / "Package.swift").read_text()
+        + 'precondition(package.products.contains { $0.name == "Needletail" })\n'
+        + "(package.dependencies, package.targets, package.products) = ([], [], [])\n"
+    )
+    (tmp_path / "Package.swift").write_text(
+        "// swift-tools-version: 6.2\nimport PackageDescription\n"
+        'let package = Package(name: "app", dependencies: [.package(path: "needletail")])\n'
+    )
+    env = os.environ | {"MODULES": "gcc/12", "CANARIES": "eu-west"}
+    command = ["swift", "package", "show-dependencies"]
+    assert "needletail" in subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
