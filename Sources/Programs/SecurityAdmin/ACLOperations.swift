@@ -12,6 +12,8 @@ package struct ACLOperations {
     package struct Outcome {
         package var changed: [ACLBinding] = []
         package var refusals: [Refusal] = []
+        /// Nothing matched a repeated deletion, whose first response was lost.
+        package var isAssumedDone: Bool = false
     }
 
     /// A response has an ACL with a code that this version does not know.
@@ -98,6 +100,7 @@ package struct ACLOperations {
             deletion.permissionType = filter.permission?.rawValue ?? Self.anyCode
             return deletion
         }
+        let lostBefore = connection.lostRequestCount
         let response = try connection.call(request, versionMin: 1)
         var removed: Set<ACLBinding> = []
         var refusals: [Refusal] = []
@@ -116,7 +119,9 @@ package struct ACLOperations {
                         acl.operation, acl.permissionType))
             }
         }
-        return Outcome(changed: removed.sorted(), refusals: refusals)
+        let isAssumedDone = removed.isEmpty && refusals.isEmpty && connection.lostRequestCount > lostBefore
+        if isAssumedDone { connection.didAssumeSuccess() }
+        return Outcome(changed: removed.sorted(), refusals: refusals, isAssumedDone: isAssumedDone)
     }
 
     /// The operations that some request checks on this type of resource.

@@ -40,8 +40,10 @@ extension [ACLFilter] {
 package struct ACLOutcome {
     package var changed: [ACLBinding] = []
     package var problems: [String] = []
+    package let isAssumedDone: Bool
 
-    package init(changed: [ACLBinding] = [], problems: [String] = []) {
+    package init(changed: [ACLBinding] = [], problems: [String] = [], isAssumedDone: Bool = false) {
+        self.isAssumedDone = isAssumedDone
         self.changed = changed
         self.problems = problems
     }
@@ -108,7 +110,8 @@ package struct ACLSession {
         let outcome = try run(needs: .alter, body)
         return ACLOutcome(
             changed: outcome.changed,
-            problems: outcome.refusals.map { Self.problem($0.code, $0.message, needs: .alter) })
+            problems: outcome.refusals.map { Self.problem($0.code, $0.message, needs: .alter) },
+            isAssumedDone: outcome.isAssumedDone)
     }
 
     private func run<Value>(needs operation: ACLOperation, _ body: (ACLOperations) throws -> Value) throws

@@ -21,14 +21,19 @@ package final class ZnodeSession {
 
     /// - Returns: the reply, which may be a failure.
     /// - Throws: `ExitCode` after its line was printed when nobody answers.
-    package func call(_ request: ZooKeeperRequest) throws -> ZooKeeperReply { try call([request])[0] }
+    package func call(_ request: ZooKeeperRequest, acceptsExisting: Bool = false) throws -> ZooKeeperReply {
+        try call([request], acceptsExisting: acceptsExisting)[0]
+    }
 
     /// The same for many, pipelined; replies in the order of the requests.
     ///
-    /// A read or an import step whose connection broke is asked again; what became of a write nobody can tell.
-    package func call(_ requests: [ZooKeeperRequest]) throws -> [ZooKeeperReply] {
+    /// A read or an import step whose connection broke is sent again. A write is too, unless it is a sequential create.
+    /// If that finds a conflict, the first attempt or another client may have caused it, and the outcome stays unknown.
+    /// - Parameter acceptsExisting: it does not matter which client has created a znode.
+    package func call(_ requests: [ZooKeeperRequest], acceptsExisting: Bool = false) throws -> [ZooKeeperReply] {
         try options.target().allow(requests.map(\.impact).max() ?? .readOnly)
         var answers = [ZooKeeperReply?](repeating: nil, count: requests.count)
+        var lostWrites: [Int: Int] = [:]
         var first = 0  // All before it are answered.
         var limit = now().adding(milliseconds: options.requestTimeout)
         while true {
@@ -43,11 +48,18 @@ package final class ZnodeSession {
                 let reply = replies.removeValue(forKey: token)!
                 if reply == .failure(.connectionLoss) {
                     if requests[index].isRead || requests[index].opCode == .importZnodes { continue }
-                    throw Failure.unavailable("connection lost; check whether the write was applied before retrying")
+                    lostWrites[index, default: 0] += 1
+                    if requests[index].isRepeatableWrite, lostWrites[index]! <= Self.writeRetriesMax { continue }
                 }
-                answers[index] = reply
+                answers[index] = lostWrites[index] == nil ? reply : try Self.outcome(ofLost: requests[index], reply, acceptsExisting)
             }
         }
+    }
+
+    private static func outcome(ofLost write: ZooKeeperRequest, _ reply: ZooKeeperReply, _ acceptsExisting: Bool) throws -> ZooKeeperReply {
+        if reply.code == .ok || reply.code == .nodeExists && acceptsExisting { return reply }
+        if write.opCode == .delete, reply.code == .noNode { return .done }
+        throw Failure.unavailable("connection lost; check whether the write was applied before retrying")
     }
 
     /// Events of watches, once there are some.
@@ -74,6 +86,8 @@ package final class ZnodeSession {
     }
 
     private static let inFlightMax = 1_000
+    /// A server also closes the connection of a request that is too large.
+    private static let writeRetriesMax: Int = 3
 
     private func turn(until limit: Instant, isInterruptible: Bool = false) throws {
         driver.turn(until: limit)
@@ -122,6 +136,11 @@ extension ZooKeeperRequest {
             true
         default: false
         }
+    }
+
+    fileprivate var isRepeatableWrite: Bool {
+        if case .create(let create) = self { return CreateMode(rawValue: create.flags)?.isSequential == false }
+        return opCode == .setData || opCode == .delete
     }
 
     fileprivate var impact: Impact {

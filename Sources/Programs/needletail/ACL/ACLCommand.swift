@@ -188,7 +188,7 @@ struct ACLRemove: ParsableCommand {
         let outcome =
             dryRun
             ? ACLOutcome(changed: try session.describe(filters())) : try session.delete(filters())
-        if outcome.changed.isEmpty, outcome.problems.isEmpty {
+        if outcome.changed.isEmpty, outcome.problems.isEmpty, !outcome.isAssumedDone {
             let message =
                 "no ACL matches; 'needletail acl list' shows whether --prefixed or --deny is needed"
             if ifExists { return complain(message) }

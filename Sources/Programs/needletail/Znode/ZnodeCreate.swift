@@ -57,7 +57,7 @@ struct ZnodeCreate: ParsableCommand {
         defer { session.close() }
         let bytes = try data.bytes()
         if parents { try makeParents(session) }
-        let reply = try session.call(.create(request(bytes)))
+        let reply = try session.call(.create(request(bytes)), acceptsExisting: ifNotExists && !ephemeral)
         switch reply {
         case .created(let created, let stat): report(created, stat)
         case .failure(.nodeExists) where ifNotExists:
@@ -94,7 +94,7 @@ struct ZnodeCreate: ParsableCommand {
         var parent = ""
         for part in path.exact.split(separator: "/").dropLast(path.exact.hasSuffix("/") ? 0 : 1) {
             parent += "/" + part
-            let reply = try session.call(.create(CreateRequest(path: parent)))
+            let reply = try session.call(.create(CreateRequest(path: parent)), acceptsExisting: true)
             switch reply {
             case .created, .failure(.nodeExists): continue
             // Who may not create here may still find that it exists.
