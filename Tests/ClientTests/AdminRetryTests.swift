@@ -56,6 +56,12 @@ struct AdminRetryTests {
         #expect(connection.targets == [.any, .broker(1), .any, .broker(2), .broker(2)])
     }
 
+    @Test func `of parallel calls only the failed ones are repeated`() throws {
+        let connection = ScriptedConnection(ListGroupsResponse(), ClientError.timedOut, ListGroupsResponse())
+        #expect(try connection.callAll(ListGroupsRequest()).map(\.broker) == [1, 2])
+        #expect(connection.targets == [.broker(1), .broker(2), .broker(2)])
+    }
+
     @Test(arguments: [(BrokerID(1), 11), (3, 1)])
     func `retries end with their time, or when the broker has left`(broker: BrokerID, attempts: Int) {
         let connection = ScriptedConnection(ClientError.timedOut)

@@ -32,7 +32,9 @@ def test_the_manual_quotes_the_compiled_examples():
     assert len(blocks) == 3 and (ROOT / "Tests/LibraryCheck/Examples.swift").read_text().endswith("\n".join(blocks))
 
 
-@pytest.mark.parametrize("scenario", ["admin", "failures", "positions", "commits", "transactions", "tasks"])
+@pytest.mark.parametrize(
+    "scenario", ["admin", "failures", "positions", "seeks", "commits", "close-during-join", "transactions", "tasks"]
+)
 def test_scenario(cluster, scenario):
     check(scenario, cluster.servers[0].bootstrap)
 
@@ -49,6 +51,17 @@ def test_a_worker_renews_its_lock_and_its_cancellation_costs_no_attempt(cluster)
 
 def test_znodes_and_watches(cluster):
     check("znodes", cluster.hosts)
+
+
+def test_a_closing_leader_does_not_overlap_its_successor(cluster):
+    check("close-while-leading", cluster.hosts)
+
+
+def test_an_idle_producer_cannot_fence_its_successor(cluster, start):
+    program = start("zombie", cluster.servers[0].bootstrap)
+    eventually(lambda: "zombie" in cluster.tool("transaction", "list"), 30)
+    program.process.stdin.close()
+    assert program.process.wait(60) == 0, program.lines
 
 
 def test_cancellation_ends_every_wait():

@@ -23,6 +23,7 @@ enum LibraryCheck {
         let (records, tasks) = (
             RecordChecks(cluster: cluster, topic: scenario), TaskChecks(cluster: cluster, name: scenario)
         )
+        let handovers = HandoverChecks(cluster: cluster, name: scenario)
         switch scenario {
         case "example-basics": try await produceAndConsume(cluster)
         case "example-copy": try await copyExactlyOnce(cluster, instance: arguments[0])
@@ -35,6 +36,10 @@ enum LibraryCheck {
         case "positions": try await records.positions()
         case "commits": try await records.commits()
         case "transactions": try await records.transactions()
+        case "seeks": try await records.seeks()
+        case "close-during-join": try await handovers.closeDuringJoin()
+        case "close-while-leading": try await handovers.closeWhileLeading()
+        case "zombie": try await handovers.zombie()
         case "member": try await records.member(of: arguments[0], isClassic: arguments[1] == "classic")
         case "reader":
             for try await record in try Consumer(cluster, topics: arguments) {

@@ -109,6 +109,25 @@ struct RecordChecks {
         try await expect(consumer.read(1).count, 0)
     }
 
+    func seeks() async throws {
+        let (admin, _) = try await create(with: 30, partitions: 2)
+        let consumer = try Consumer(cluster, topics: [topic], group: topic)
+        _ = try await consumer.read(1)
+        // Until the consumer has returned to long polls, each of which would cost 0.5 s below.
+        try await Task.sleep(for: .milliseconds(2100))
+        let start = ContinuousClock.now
+        for offset: Int64 in 1...20 {
+            consumer.pause([first])
+            try await Task.sleep(for: .milliseconds(5))
+            consumer.resume([first])
+            try await expect(consumer.read(1).map(\.offset), [offset])
+        }
+        try expect(start.duration(to: .now) < .seconds(7), true)
+        try consumer.seek(first, to: .latest)
+        try await consumer.commit()
+        try await expect(admin.committedOffsets(ofGroup: topic)[first], 30)
+    }
+
     func commits() async throws {
         let (admin, _) = try await create(with: 10)
         for (group, groupProtocol) in [("new", Consumer.GroupProtocol.consumer), ("old", .classic)] {

@@ -59,6 +59,18 @@ final class AssignedPartitionsTests {
         #expect(partitions.uncommitted(includesHeld: false).isEmpty)
     }
 
+    @Test func `a rebalance before the first commit does not move latest on`() {
+        partitions = AssignedPartitions(start: .end, hasGroup: true)
+        for expected in [ReadStart.end, .offset(7)] {
+            partitions.assign([place])
+            partitions.resolve([place], committed: [:])
+            #expect(partitions.takeChanges().first?.start == expected)
+            partitions.didLocate(place, at: 7)
+            partitions.assign([])
+            partitions.dropRevoked()
+        }
+    }
+
     @Test func `one read joins small fetches`() throws {
         var builder = BatchBuilder()
         for offset: Int64 in 13...15 {
