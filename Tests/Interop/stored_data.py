@@ -17,6 +17,7 @@ from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kazoo.security import make_acl
 
+import tiering
 from administration import result
 from broker import eventually
 from cluster import Cluster, logged, write_snapshot
@@ -212,12 +213,26 @@ def wait_for_closed_logs(cluster: Cluster) -> None:
     eventually(lambda: all(table.exists() and b"records" in table.read_bytes() for table in tables), 90, 0.5)
 
 
+def use_bucket(cluster: Cluster) -> None:
+    bucket = tiering.properties(f"file://{cluster.directory}/bucket")
+    for server in cluster.servers:
+        server.properties |= {name: value for name, value in bucket.items() if "num.partitions" not in name}
+
+
+def write_tiered(cluster: Cluster) -> None:
+    """Records that only the bucket has."""
+    write_records(cluster, "tiered")
+    tiering.wait_evicted(cluster, "tiered")
+
+
 def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     """Fills the cluster, and returns the manifest."""
     configs = {"records": {"max.message.bytes": "500000"}, "trimmed": {}}
     if not basic:
         compacted = {"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01"}
         configs |= {"transactions": {}, "compacted": compacted}
+    if level >= 9:
+        configs["tiered"] = tiering.TIERED
     has_security = level >= 4
     if has_security:
         restart(cluster, with_acls=True)
@@ -233,6 +248,8 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     write_znodes(cluster, "/stored/in-snapshot")
     if level >= 7 and len(cluster.servers) > 1:
         demote_a_broker(cluster)
+    if level >= 9:
+        write_tiered(cluster)
     for server in cluster.servers:
         write_snapshot(server)
     write_znodes(cluster, "/stored/in-log")
@@ -249,6 +266,8 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     if has_security:
         write_security(cluster, "in-log")
     write_records(cluster, "records")
+    if level >= 9:
+        write_tiered(cluster)
     tables = {}
     if not basic:
         write_compacted(cluster)
@@ -282,6 +301,8 @@ def write_archive(archive: Path, program: Path, brokers: int, basic: bool, level
     with tempfile.TemporaryDirectory(prefix="needletail-stored-", dir="/tmp") as directory:
         properties = NO_EXPIRY | {"log.cleaner.backoff.ms": 200} | (CLOSING_LOGS if level >= 8 else {})
         cluster = Cluster(Path(directory), brokers, properties)
+        if level >= 9:
+            use_bucket(cluster)
         ports = iter(RECORDED_PORTS)
         cluster.change_ports(lambda: next(ports))
         for server in cluster.servers:
@@ -295,7 +316,7 @@ def write_archive(archive: Path, program: Path, brokers: int, basic: bool, level
         finally:
             cluster.close()
         with tarfile.open(archive, "w:xz") as tar:
-            for path in [manifest, *(server.log_dirs[0] for server in cluster.servers)]:
+            for path in [manifest, *cluster.directory.glob("bucket"), *(server.log_dirs[0] for server in cluster.servers)]:
                 tar.add(path, path.relative_to(directory), filter=without_owner)
 
 

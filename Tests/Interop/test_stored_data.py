@@ -22,6 +22,7 @@ from stored_data import (
     records_of,
     security_of,
     table_of,
+    use_bucket,
     znodes_of,
 )
 
@@ -59,7 +60,7 @@ def check(cluster, manifest):
 
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
-    released |= {"07621c0", "2a81d94"}
+    released |= {"07621c0", "2a81d94", "f99db34"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
@@ -79,6 +80,8 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
         properties = NO_EXPIRY | (WITH_ACLS if manifest.get("security") else {})
         cluster = new_cluster(manifest["brokers"], properties | (CLOSING_LOGS if has_closed_logs else {}))
         tar.extractall(cluster.directory)
+    if "tiered" in manifest["records"]:
+        use_bucket(cluster)
     cluster.formatted = True
     cluster.start().wait_in_sync()
     assert cluster.metadata_version() == manifest.get("metadata.version", 1)
