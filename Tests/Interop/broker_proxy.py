@@ -10,6 +10,8 @@ from typing import Self
 from ensemble import NeedletailServer
 from ports import free_port
 
+Edit = Callable[[bytes], bytes]
+
 
 class BrokerProxy:
     """Create it before the broker starts, which then advertises it. Both callbacks get the API key and the frame."""
@@ -17,10 +19,13 @@ class BrokerProxy:
     def __init__(self, server: NeedletailServer) -> None:
         self.before_request: Callable[[int, bytes], None] = lambda _, frame: None
         self.edit_response: Callable[[int, bytes], bytes] = lambda _, frame: frame
-        self._broker = server.address
-        self._listener = socket.create_server((server.host, free_port()))
-        self.bootstrap = f"{server.host}:{self._listener.getsockname()[1]}"
+        self._listen(server.address)
         server.properties["advertised.listeners"] = f"PLAINTEXT://{self.bootstrap}"
+
+    def _listen(self, broker: tuple[str, int]) -> None:
+        self._broker = broker
+        self._listener = socket.create_server((broker[0], free_port()))
+        self.bootstrap = f"{broker[0]}:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
     def __enter__(self) -> Self:
@@ -46,6 +51,9 @@ class BrokerProxy:
         def response(frame: bytes) -> bytes:
             return self.edit_response(apis.pop(frame[:4]), frame)
 
+        self._connect(client, request, response)
+
+    def _connect(self, client: socket.socket, request: Edit, response: Edit) -> None:
         with client, suppress(OSError), socket.create_connection(self._broker) as broker:
             responses = threading.Thread(target=self._relay, args=[broker, client, response], daemon=True)
             responses.start()
@@ -53,7 +61,7 @@ class BrokerProxy:
             responses.join()
 
     @staticmethod
-    def _relay(reader: socket.socket, writer: socket.socket, edit: Callable[[bytes], bytes]) -> None:
+    def _relay(reader: socket.socket, writer: socket.socket, edit: Edit) -> None:
         with suppress(OSError, struct.error), reader.makefile("rb") as stream:
             writer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while True:
@@ -64,3 +72,20 @@ class BrokerProxy:
                 writer.sendall(struct.pack(">i", len(frame)) + frame)
         with suppress(OSError):
             writer.shutdown(socket.SHUT_WR)
+
+
+class ZooKeeperProxy(BrokerProxy):
+    """The same for the ZooKeeper port. `edit_response` gets the opcode."""
+
+    def __init__(self, server: NeedletailServer) -> None:
+        self.edit_response = lambda _, frame: frame
+        self._listen((server.host, int(server.zookeeper.rpartition(":")[2])))
+
+    def _serve(self, client: socket.socket) -> None:
+        opcodes: dict[bytes, int] = {}  # by xid
+
+        def request(frame: bytes) -> bytes:
+            opcodes[frame[:4]] = struct.unpack_from(">i", frame, 4)[0]
+            return frame
+
+        self._connect(client, request, lambda frame: self.edit_response(opcodes.get(frame[:4], 0), frame))

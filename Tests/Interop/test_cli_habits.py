@@ -3,16 +3,19 @@
 import json
 import os
 import resource
+import signal
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 
 import pytest
 
-from broker import eventually
+from broker import binary, eventually
 from cluster import SHORT_WAITS
 from commands import Commands, run
 from http_api import API
+from stored_data import WITH_ACLS
 
 
 @pytest.fixture
@@ -83,10 +86,10 @@ def test_lag_leaves_out_deleted_records(new_cluster):
 
 
 def test_admin_commands_survive_the_death_of_the_controller(new_cluster):
-    cluster = new_cluster(3, SHORT_WAITS | {"offsets.topic.num.partitions": 3}).start()
-    for name in "t", "grown", "deleted", "trimmed":
+    cluster = new_cluster(3, SHORT_WAITS | WITH_ACLS | {"http.api.allow.anonymous": "true"}).start()
+    for name in "t", "grown", "deleted", "trimmed", "http-deleted":
         cluster.create(name)
-    for group in "abc":
+    for group in "abcde":
         cluster.commit(group, "t", 0)
     cluster.write("trimmed", {partition: [b"x"] for partition in range(3)})
     cli = Commands(",".join(server.bootstrap for server in cluster.servers))
@@ -107,11 +110,62 @@ def test_admin_commands_survive_the_death_of_the_controller(new_cluster):
         "cluster rebalance --dry-run",
         "queue create jobs -r 2",
         "cluster quorum",
+        "acl add --user added --topic t --operation read",
+        "acl remove --user removed --topic t --operation read",
+        "acl list",
     ]
+    znode_commands = ["create /z/new --if-not-exists", "set /z x", "delete /z/old --recursive", "get /z", "ls /z"]
+    acl = {"principal": "User:http", "host": "*", "permission": "ALLOW", "operation": "READ"}
+    requests = [
+        ("POST", "topics", {"name": "http-new", "replicationFactor": 2}),
+        ("PATCH", "topics/t", {"configs": {"segment.ms": "90000"}}),
+        ("DELETE", "topics/http-deleted"),
+        ("POST", "acls", acl | {"resourceType": "TOPIC", "patternType": "LITERAL", "resourceName": "t"}),
+        ("PUT", "groups/d/offsets", {"offsets": [{"topic": "t", "partition": 1, "offset": 0}]}),
+        ("POST", "groups/a/offsets/preview", {"to": "latest", "topic": "t"}),
+        ("DELETE", "groups/e"),
+        *(("GET", path) for path in ("cluster", "groups", "groups/a", "queues", "reassignments", "acls", "znodes")),
+    ]
+    cli("acl", "add", "--user", "removed", "--topic", "t", "--operation", "read")
+    run("znode", "create", "/z/old/child", "--parents", "-z", hosts := cluster.hosts)
     cluster.crash(cluster.leader())
-    with ThreadPoolExecutor(len(commands)) as pool:
-        list(pool.map(lambda command: cli(*command.split()), commands))
-    assert {"new", "jobs"} <= cluster.topics().keys() and "deleted" not in cluster.topics()
+    api = API(cluster.running[0].http_port)
+    with ThreadPoolExecutor(len(requests + znode_commands + commands)) as pool:
+        jobs = [pool.submit(api.call, *request) for request in requests]
+        jobs += [pool.submit(run, "znode", *command.split(), "-z", hosts) for command in znode_commands]
+        jobs += [pool.submit(cli, *command.split()) for command in commands]
+    assert not (failures := [str(job.exception()) for job in jobs if job.exception()]), "\n".join(failures)
+    assert {"new", "jobs", "http-new"} <= (topics := set(cluster.topics())) and not {"deleted", "http-deleted"} & topics
+    assert {found["principal"] for found in cli.objects("acl", "list")} == {"User:added", "User:http"}
+    assert run("znode", "ls", "/z", "-z", hosts).stdout.split() == ["new"]
+
+
+def test_an_interrupted_drain_leaves_no_throttle_although_its_bootstrap_broker_has_died(new_cluster):
+    cluster = new_cluster(3, SHORT_WAITS).start()
+    cluster.create("t", [[3]], {"min.insync.replicas": "1"})
+    cluster.write("t", {0: [bytes(100_000)] * 50})
+    cluster.tool("config", "set", "--broker", 2, "leader.replication.throttled.rate=777000")
+    victim = cluster.servers[0]
+
+    def rates(number):
+        rows = Commands(cluster.servers[1].bootstrap).objects("config", "describe", "--broker", number)[0]["configs"]
+        return [row["value"] for row in rows if "throttled" in row["name"]]
+
+    command = [binary(), "cluster", "drain", "3", "--rate", "1kB", "-b", victim.bootstrap]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as drain:
+        try:
+            assert "0 of 1 partition moved" in drain.stderr.readline()
+            eventually(lambda: rates(1) == rates(2) == ["1000"] * 2, 30)
+            assert 3 in cluster.topics()["t"][0].replicas
+            cluster.crash(victim)
+            drain.send_signal(signal.SIGINT)
+            assert drain.wait(60) == 130, drain.stderr.read()
+        finally:
+            drain.kill()
+    victim.start()
+    cluster.wait_ready()
+    assert [rates(number) for number in (1, 2, 3)] == [[], ["777000"], []]
+    assert "throttled" not in cluster.tool("topic", "describe", "t")
 
 
 def test_a_drain_through_the_api_is_throttled_until_it_ends(new_cluster):

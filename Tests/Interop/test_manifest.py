@@ -51,11 +51,12 @@ def test_an_unknown_module_is_named(manifest):
 
 def test_a_dependent_package_may_use_the_same_variables(tmp_path):
     # Without its own dependencies, so that nothing is fetched.
-    (tmp_path / "needletail").mkdir()
+    (tmp_path / "needletail/Sources/Needletail").mkdir(parents=True)
+    (tmp_path / "needletail/Sources/Needletail/Empty.swift").touch()
     (tmp_path / "needletail/Package.swift").write_text(
         (ROOT / "Package.swift").read_text()
-        + 'precondition(package.products.contains { $0.name == "Needletail" })\n'
-        + "(package.dependencies, package.targets, package.products) = ([], [], [])\n"
+        + 'package.products.removeAll { $0.name != "Needletail" }\n'
+        + '(package.dependencies, package.targets) = ([], [.target(name: "Needletail")])\n'
     )
     (tmp_path / "Package.swift").write_text(
         "// swift-tools-version: 6.2\nimport PackageDescription\n"

@@ -17,7 +17,7 @@ from ports import free_port
 
 PROMOTE = ("promote", "--all", "--quiet-for", "2s")
 EVERYONE = {"allow.everyone.if.no.acl.found": "true"}
-METADATA, LIST_GROUPS, API_VERSIONS = 3, 16, 18
+METADATA, OFFSET_FETCH, LIST_GROUPS, API_VERSIONS = 3, 9, 16, 18
 
 
 def status(source, target, *options):
@@ -186,7 +186,7 @@ def test_the_limits_of_an_old_source_are_named(new_cluster):
         edited = bytearray(frame)
         # Version 3 and later: a compact array of key, oldest version, newest version and no tagged fields.
         for at in range(7, 7 + 7 * (frame[6] - 1), 7) if api == API_VERSIONS else []:
-            if newest := {METADATA: 9, LIST_GROUPS: 3}.get(struct.unpack_from(">h", frame, at)[0]):
+            if newest := {METADATA: 9, OFFSET_FETCH: 7, LIST_GROUPS: 3}.get(struct.unpack_from(">h", frame, at)[0]):
                 struct.pack_into(">h", edited, at + 4, newest)
         return bytes(edited)
 
@@ -195,6 +195,7 @@ def test_the_limits_of_an_old_source_are_named(new_cluster):
         source.commit("g", "t", 0)
         proxy.edit_response = as_kafka_2_5
         assert "the source has no topic ids" in mirror(source, target, "--once")
+        assert target.committed("g", "t") == 0
         assert "does not say which groups have members" in mirror(source, target, *PROMOTE)
 
 
