@@ -60,7 +60,9 @@ final class Dump {
         switch suffix {
         case ".log" where segmentBase(path) != nil:
             report.line("\(path)")
-            SegmentDump(dump: report, path: path, base: segmentBase(path)!, describeEntry: EntryDescription.lines).run()
+            // The number that starts the name of a segment in a bucket is not an offset of its partition.
+            let base = name.dropFirst(20).hasPrefix("-") ? 0 : segmentBase(path)!
+            SegmentDump(dump: report, path: path, base: base, describeEntry: EntryDescription.lines).run()
         case ".index", ".timeindex", ".txnindex":
             report.line("\(path)")
             IndexDump(dump: report, path: path).run(suffix, base: segmentBase(path))
