@@ -316,7 +316,8 @@ def write_archive(archive: Path, program: Path, brokers: int, basic: bool, level
         finally:
             cluster.close()
         with tarfile.open(archive, "w:xz") as tar:
-            for path in [manifest, *cluster.directory.glob("bucket"), *(server.log_dirs[0] for server in cluster.servers)]:
+            bucket = cluster.directory.glob("bucket")
+            for path in [manifest, *bucket, *(server.log_dirs[0] for server in cluster.servers)]:
                 tar.add(path, path.relative_to(directory), filter=without_owner)
 
 
