@@ -5,6 +5,7 @@ import os
 import resource
 import signal
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
@@ -128,12 +129,16 @@ def test_admin_commands_survive_the_death_of_the_controller(new_cluster):
     ]
     cli("acl", "add", "--user", "removed", "--topic", "t", "--operation", "read")
     run("znode", "create", "/z/old/child", "--parents", "-z", hosts := cluster.hosts)
-    cluster.crash(cluster.leader())
-    api = API(cluster.running[0].http_port)
+    victim = cluster.leader()
+    api = API(next(server for server in cluster.servers if server is not victim).http_port)
+    # So that requests are waiting for it when it dies.
+    victim.pause()
     with ThreadPoolExecutor(len(requests + znode_commands + commands)) as pool:
         jobs = [pool.submit(api.call, *request) for request in requests]
         jobs += [pool.submit(run, "znode", *command.split(), "-z", hosts) for command in znode_commands]
         jobs += [pool.submit(cli, *command.split()) for command in commands]
+        time.sleep(0.5)
+        cluster.crash(victim)
     assert not (failures := [str(job.exception()) for job in jobs if job.exception()]), "\n".join(failures)
     assert {"new", "jobs", "http-new"} <= (topics := set(cluster.topics())) and not {"deleted", "http-deleted"} & topics
     assert {found["principal"] for found in cli.objects("acl", "list")} == {"User:added", "User:http"}
