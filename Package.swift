@@ -146,7 +146,7 @@ let modules: [Module] = [
          packages: ["Logging"]),
     Module(layer: .host, name: "HTTPServing", uses: ["Vocabulary", "CEvent", "Platform", "TLS", "Host"]),
     Module(layer: .host, name: "Server", optimization: .off,
-         uses: ["ObjectStores", "Vocabulary", "CLinux", "CEvent", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host", "JSONValues", "HTTPClients", "HTTPServing"],
+         uses: ["ObjectStores", "Vocabulary", "CLinux", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host", "JSONValues", "HTTPClients", "HTTPServing"],
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
@@ -155,8 +155,9 @@ let modules: [Module] = [
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Records", "Client"]),
+    Module(layer: .programs, name: "PlacementAdmin", optimization: .off, uses: ["Vocabulary", "Messages", "Metadata", "Client", "Admin"]),
     Module(layer: .programs, name: "SecurityAdmin", optimization: .off, uses: ["Vocabulary", "Messages", "Metadata", "Cryptography", "Authentication", "Client", "Admin"]),
-    Module(layer: .programs, name: "ClientRuntime", uses: ["Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "CJansson", "JSONValues"]),
+    Module(layer: .programs, name: "ClientRuntime", uses: ["Admin", "Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "CJansson", "JSONValues"]),
     Module(layer: .programs, name: "SchemaClient", optimization: .size,
          uses: ["Vocabulary", "JSONValues", "Wire", "Messages", "Records", "SchemaModel", "Schemas", "Client", "Admin", "ClientRuntime"]),
     Module(layer: .programs, name: "MirrorCopy", uses: ["Vocabulary", "Wire", "Messages", "Records", "Client", "Admin"]),
@@ -169,7 +170,7 @@ let modules: [Module] = [
     Module(layer: .programs, name: "CSearch", kind: .c),
     Module(layer: .programs, name: "WebConsole", optimization: .size,
          uses: ["Vocabulary", "CLinux", "CVersion", "JSONValues", "HTTPServing", "CAssets", "CSearch", "Cryptography", "Wire", "Messages", "Records", "Coordination", "Metadata",
-                "Client", "Partitions", "Loops", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "Authentication", "ClientRuntime", "SchemaAPIs", "SchemaRegistry", "SchemaClient", "SchemaModel", "Schemas"],
+                "Client", "Partitions", "Loops", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "Authentication", "ClientRuntime", "SchemaAPIs", "SchemaRegistry", "SchemaClient", "SchemaModel", "Schemas"],
          packages: ["HashTreeCollections"]),
     Module(layer: .programs, name: "CommandSupport", optimization: .off, uses: commanding + ["ZooKeeper", "Authentication", "Cryptography", "SecurityAdmin"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "MirrorTool", optimization: .off, uses: commanding + ["CommandSupport", "MirrorCopy", "Coordinators", "HTTPServing", "Host", "Platform", "SecurityAdmin"], packages: ["ArgumentParser"]),
@@ -178,7 +179,7 @@ let modules: [Module] = [
     Module(layer: .programs, name: "SchemaTool", optimization: .off, uses: commanding + ["CommandSupport", "SchemaClient", "SchemaModel", "Schemas"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "CAssets", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication", "JSONValues", "HTTPClients", "HTTPServing", "CommandSupport", "MirrorTool", "BenchTool", "QueueTool", "SchemaTool"],
+                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication", "JSONValues", "HTTPClients", "HTTPServing", "CommandSupport", "MirrorTool", "BenchTool", "QueueTool", "SchemaTool"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
     Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
@@ -203,9 +204,11 @@ let tests: [(name: String, uses: [String])] = [
     ("AvroSchemasTests", ["AvroSchemas", "SchemaModel", "Vocabulary"]),
     ("SchemaRegistryTests", ["SchemaRegistry", "Schemas", "JSONValues", "Messages", "Vocabulary"]),
     ("MetadataTests", ["Metadata", "Vocabulary"]),
+    ("JSONSchemasTests", ["JSONSchemas", "SchemaModel", "Vocabulary"]),
     ("TransactionsTests", ["Transactions", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("SharesTests", ["Shares", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
+    ("ProtobufSchemasTests", ["ProtobufSchemas", "SchemaModel", "Vocabulary"]),
     ("WireTests", ["Wire", "Messages", "UnusedMessages", "Vocabulary"]),
     ("GoldenTests", ["Messages", "UnusedMessages", "Wire", "Records", "Vocabulary", "CChecksums"]),
     ("SchemaGeneratorTests", ["SchemaGenerator"]),
@@ -243,8 +246,16 @@ let products: [String: (package: String, dependency: Package.Dependency)] = {
     ]
 }()
 
+/// A package that depends on this one may use the same names for its own purposes, and can only select the library.
+func buildVariable(_ name: String) -> String? {
+    let current = getcwd(nil, 0)
+    defer { free(current) }
+    let isRoot = current.map { (String(cString: $0) + "/").hasPrefix(Context.packageDirectory + "/") } ?? false
+    return Context.environment[name].flatMap { isRoot || name != "CANARIES" && $0 == "Needletail" ? $0 : nil }
+}
+
 let wanted: Set<String> = {
-    guard let list = Context.environment["MODULES"] ?? Context.environment["ROOMS"] else { return Set(modules.map(\.name)) }
+    guard let list = buildVariable("MODULES") ?? buildVariable("ROOMS") else { return Set(modules.map(\.name)) }
     var open = list.split(separator: ",").map(String.init)
     for name in open where !modules.contains(where: { $0.name == name }) && !tests.contains(where: { $0.name == name + "Tests" }) {
         fatalError("Unknown module \(name) in MODULES. Choose from: \(modules.map(\.name).joined(separator: ", ")).")
@@ -259,7 +270,7 @@ let wanted: Set<String> = {
 
 /// Planted bugs, which the simulator must find.
 let canaries: [SwiftSetting] =
-    switch Context.environment["CANARIES"]?.lowercased() ?? "" {
+    switch buildVariable("CANARIES")?.lowercased() ?? "" {
     case "": [.define("CANARIES", .when(configuration: .debug))]
     case "1", "true", "yes", "on": [.define("CANARIES")]
     case "0", "false", "no", "off": []

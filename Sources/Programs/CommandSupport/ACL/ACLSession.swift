@@ -40,8 +40,10 @@ extension [ACLFilter] {
 package struct ACLOutcome {
     package var changed: [ACLBinding] = []
     package var problems: [String] = []
+    package let isAssumedDone: Bool
 
-    package init(changed: [ACLBinding] = [], problems: [String] = []) {
+    package init(changed: [ACLBinding] = [], problems: [String] = [], isAssumedDone: Bool = false) {
+        self.isAssumedDone = isAssumedDone
         self.changed = changed
         self.problems = problems
     }
@@ -85,8 +87,7 @@ package struct ACLSession {
         guard let id = view.brokers[view.controller] == nil ? view.brokers.keys.min() : view.controller else {
             return nil
         }
-        var request = AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"])
-        request.resources[0].configurationKeys = names
+        let request = AdminRequests.describeConfigs(AdminRequests.brokerResource, ["\(id)"], keys: names)
         let response = try session.call(request, to: .broker(id))
         guard let result = response.results.first, result.errorCode == 0 else { return nil }
         var values: [String: String] = [:]
@@ -109,7 +110,8 @@ package struct ACLSession {
         let outcome = try run(needs: .alter, body)
         return ACLOutcome(
             changed: outcome.changed,
-            problems: outcome.refusals.map { Self.problem($0.code, $0.message, needs: .alter) })
+            problems: outcome.refusals.map { Self.problem($0.code, $0.message, needs: .alter) },
+            isAssumedDone: outcome.isAssumedDone)
     }
 
     private func run<Value>(needs operation: ACLOperation, _ body: (ACLOperations) throws -> Value) throws
