@@ -133,8 +133,6 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case forgetsRemoteAborts = 63
         /// The schema registry responds from its copy of the state without catching up.
         case readsStaleSchemas = 64
-        /// The registry's leader appends although the log has records that its decision did not see.
-        case ignoresUnseenSchemas = 65
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

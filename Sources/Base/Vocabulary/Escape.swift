@@ -59,6 +59,7 @@ package enum Escape {
 
     /// `json` without the intermediate string.
     package static func appendJSON(_ text: String, to output: inout String) {
+        if let quoted = quotedASCII(text) { return output += quoted }
         output += "\""
         append(text, to: &output) { scalar in
             switch scalar {
@@ -67,6 +68,27 @@ package enum Escape {
             }
         }
         output += "\""
+    }
+
+    /// In one pass, for text that is full of quotes, such as a schema. Nil unless it is printable ASCII and line feeds.
+    private static func quotedASCII(_ text: String) -> String? {
+        guard text.utf8Span.isKnownASCII, (16...1 << 20).contains(text.utf8.count) else { return nil }
+        var copy = text
+        let quoted = copy.withUTF8 { bytes in
+            String(unsafeUninitializedCapacity: 2 * bytes.count + 2) { out in
+                var count = 1
+                for byte in bytes {
+                    guard byte &- 0x20 < 0x7F - 0x20 || byte == 0x0A else { return 0 }
+                    out[count] = UInt8(ascii: "\\")
+                    if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") || byte == 0x0A { count += 1 }
+                    out[count] = byte == 0x0A ? UInt8(ascii: "n") : byte
+                    count += 1
+                }
+                (out[0], out[count]) = (UInt8(ascii: "\""), UInt8(ascii: "\""))
+                return count + 1
+            }
+        }
+        return quoted.isEmpty ? nil : quoted
     }
 
     /// One argument of a suggested command. Control characters need `$'...'` (POSIX.1-2024, Bash, Zsh).

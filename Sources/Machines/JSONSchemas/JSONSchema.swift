@@ -19,6 +19,8 @@ package final class JSONSchema: ParsedSchema {
         title = program.document["title"]?.string
     }
 
+    package var reservedBytes: Int { program.patterns.reservedBytes }
+
     package func storedText(normalized: Bool) -> String {
         program.document.text(normalized ? .normalized : .stored)
     }

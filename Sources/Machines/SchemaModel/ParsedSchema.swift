@@ -7,6 +7,9 @@ package protocol ParsedSchema: AnyObject, Sendable {
     ///   - isNew: False for a stored schema, which a more tolerant registry may have accepted.
     init(text: String, imports: [SchemaImport], isNew: Bool) throws(InvalidSchema)
 
+    /// Memory that it may use beyond a multiple of its text's size.
+    var reservedBytes: Int { get }
+
     /// The text that the registry stores. Two schemas with the same text and references share an id.
     func storedText(normalized: Bool) -> String
 
@@ -28,6 +31,10 @@ package protocol ParsedSchema: AnyObject, Sendable {
 
     /// The inverse of `decode`. `message` selects a Protobuf message type other than the first.
     func encode(json: [UInt8], message: String?) throws(Violation) -> [UInt8]
+}
+
+extension ParsedSchema {
+    package var reservedBytes: Int { 0 }
 }
 
 /// A referenced schema, under the name by which it is imported.

@@ -81,8 +81,7 @@ final class SchemaWriter {
         guard partition.disk.standing != .full else {
             return finish(.notAppended("the log directory is full"))
         }
-        let isUnchecked = Canary.ignoresUnseenSchemas.isChosen
-        guard partition.logEnd.value == position.offset || isUnchecked else {
+        guard partition.logEnd.value == position.offset else {
             return finish(.notAppended("\(topic.name) has uncommitted records"))
         }
         // One batch, so that a change is atomic.
@@ -97,8 +96,7 @@ final class SchemaWriter {
             // A producer on another loop can append between the check and the batch.
             let problem =
                 problem
-                ?? (base.value == position.offset || isUnchecked
-                    ? nil : "another registry wrote at the same time")
+                ?? (base.value == position.offset ? nil : "another registry wrote at the same time")
             finish(problem.map { .inDoubt(outcome, $0) } ?? .done(outcome))
         }
         if let problem { finish(.inDoubt(outcome, problem)) }

@@ -13,8 +13,8 @@ struct FieldCheck {
     }
 
     private static let lookupSteps: Int = 100
-    /// Parsing JSON is not counted by its validator.
-    private static let stepsPerJSONByte: Int = 8
+    /// On the loop, a byte or step of JSON takes about as long as this many steps of the binary formats.
+    private static let jsonFactor: Int = 16
 
     private let isKey: Bool
     private let rule: SchemaValidation.Rule
@@ -111,12 +111,13 @@ struct FieldCheck {
         }
         guard rule.level == .payload else { return }
         if isOnLoop {
-            steps -= isJSON ? payload.count * Self.stepsPerJSONByte : payload.count / 8
+            steps -= isJSON ? payload.count * Self.jsonFactor : payload.count / 8
             if steps <= 0 { throw .postponed }
         }
-        let allowed = max(0, min(steps, WorkBudget(payloadBytes: payload.count).remaining))
+        let factor = isOnLoop && isJSON ? Self.jsonFactor : 1
+        let allowed = max(0, min(steps / factor, WorkBudget(payloadBytes: payload.count).remaining))
         var budget = WorkBudget(steps: allowed)
-        defer { steps -= allowed - budget.remaining }
+        defer { steps -= (allowed - budget.remaining) * factor }
         do { try parsed.validate(payload, budget: &budget) } catch {
             throw isOnLoop && budget.remaining < 0
                 ? .postponed : invalid("the \(part) does not match schema \(tag) at \(error)")
@@ -135,6 +136,6 @@ struct FieldCheck {
     }
 
     private func invalid(_ message: String) -> Failure {
-        .invalid(String(decoding: message.utf8.prefix(1000), as: UTF8.self))
+        .invalid(Escape.terminal(String(decoding: message.utf8.prefix(1000), as: UTF8.self)))
     }
 }

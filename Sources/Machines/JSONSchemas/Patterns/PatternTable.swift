@@ -29,14 +29,17 @@ enum Pattern: Sendable {
 
 /// The distinct patterns of a schema and its imports, within limits that they share.
 struct PatternTable: Sendable {
+    private static let memoryMax: Int = 48 << 20
     static let countMax: Int = 500
     static let sourceBytesMax: Int = 16 << 10
 
     private var patterns: [ExactText: Pattern] = [:]
     /// An upper limit, since RE2 allocates its caches on demand.
-    private var memoryLeft: Int = 48 << 20
+    private var memoryLeft: Int = Self.memoryMax
     /// Limits the time to compile.
     private var instructionsLeft: Int = 500_000
+
+    var reservedBytes: Int { Self.memoryMax - memoryLeft }
 
     subscript(source: String) -> Pattern? { patterns[source] }
 

@@ -47,7 +47,8 @@ package final class ParseCache: Sendable {
         let outcome = Outcome { () throws(InvalidSchema) in
             try schema.format.parse(schema.text, imports: imports, isNew: false)
         }
-        let weight = imports.reduce(1024 + schema.text.utf8.count) { $0 + $1.text.utf8.count }
+        let reserved = (try? outcome.get())?.reservedBytes ?? 0
+        let weight = imports.reduce(1024 + reserved / 32 + schema.text.utf8.count) { $0 + $1.text.utf8.count }
         entries.withLock { $0.add((schema, outcome, weight)) }
         return try outcome.get()
     }
