@@ -47,6 +47,10 @@ def test_ids_are_unique_and_found_everywhere_through_a_failover(new_cluster):
         cluster.crash(victim)
         assert sorted([*ids, *later]) == list(range(1, 91))
 
+    # The id 1 is known in the default context, which must not hide the new one.
+    assert registries[0].register(":.new:s", '"int"') == 1
+    assert registries[1].get("schemas/ids/1", subject="s")["schema"] == '"int"'
+
     # Without a quorum, applications can still start with their known schemas.
     cluster.crash(cluster.running[1])
     assert registries[0].register("s0", avro("R0")) == ids[0]
@@ -59,6 +63,7 @@ def test_the_topic_is_protected_also_by_brokers_without_the_listener(new_cluster
     cluster = new_cluster(2)
     registry = enable(cluster.servers[1])
     cluster.start()
+    Producer({"bootstrap.servers": cluster.servers[1].bootstrap}).list_topics("_schemas", 10)
     assert registry.get("subjects") == [] and "_schemas" not in cluster.topics()
     cluster.create("_schemas", [[1]], COMPACT)
     assert registry.register("s", '"int"') == 1
@@ -91,6 +96,8 @@ def test_another_registry_keeps_working_and_its_schemas_are_used(new_cluster):
     assert registry.get("subjects") == ["ours", "t-value", "theirs"]
     assert logged(server, "ERROR", "the id 43 already belongs to another schema")
     assert metric(server, "broker_registry_ignored_records") == 1
+    write_as_another_registry(cluster, "ours", 41, '"null"')
+    eventually(lambda: b"long" in cluster.values("_schemas")[0][-1], what="the overwritten version again")
 
 
 def test_an_uncommitted_record_keeps_its_id(new_cluster):

@@ -99,6 +99,21 @@ def test_id_validation_under_confluents_names_checks_the_subject_only(running):
     assert "not in the registry" in refusal(cluster, "ids", b"", key=framed(own))
 
 
+def test_a_header_cannot_change_how_the_payload_is_read(running):
+    cluster, registry, producer = running
+    cluster.create("headers", config=PAYLOAD)
+    registry.call("PUT", "config/headers-value", {"compatibility": "NONE"})
+    proto = registry.register("headers-value", 'syntax = "proto3"; message M { bytes b = 1; }', schemaType="PROTOBUF")
+    header = [("__value_schema_id", framed(proto, b"\0\x0a\x03"))]
+    assert "does not match" in refusal(cluster, "headers", b"\xff\xff\xff", headers=header)
+    # One text in two formats has one GUID.
+    text = '{"type":"string","maxLength":3}'
+    as_avro, as_json = registry.register("elsewhere", text), registry.register("headers-value", text, schemaType="JSON")
+    guid = uuid.UUID(registry.get(f"schemas/ids/{as_json}")["guid"]).bytes
+    assert send(producer, "headers", [b'"abc"'], headers={"__value_schema_id": b"\1" + guid}) == [None]
+    assert "not registered" in refusal(cluster, "headers", framed(as_avro, b"\0"))
+
+
 def test_strategies_and_contexts_choose_the_subject(running):
     cluster, registry, producer = running
     config = {

@@ -97,6 +97,24 @@ struct RegistryAPITests {
         #expect(registry("GET /schemas") == .array([]))
     }
 
+    @Test func aliasesAndBareNamesReachOtherContexts() {
+        registry.register("first", #""int""#)
+        registry.register(":.x:s", #""long""#)
+        registry("PUT /config/alias", ["alias": .string(":.x:s")])
+        for path in ["schemas/ids/1/schema?subject=alias", "subjects/s/versions/1/schema"] {
+            #expect(registry("GET /" + path) == .string("long"))
+        }
+        registry("PUT /config/alias", ["alias": .null])
+        #expect(registry.code("GET /subjects/alias/versions") == 40401)
+    }
+
+    @Test func rulesAreCheckedAndGetTheirDefaults() {
+        let rules = ["", #","kind":"TRANSFORM","mode":"WRITEREAD""#, #","kind":"TYPO""#].map {
+            json(#"{"ruleSet":{"domainRules":[{"name":"r"\#($0)}]}}"#)
+        }
+        #expect(rules.map { registry.register("s", #""int""#, $0) } == [1, 1, 42210])
+    }
+
     @Test func inputPastALimitIsRefused() {
         #expect(registry.register("s", String(repeating: " ", count: 1 << 20) + #""int""#) == 42209)
         #expect(registry.register(String(repeating: "s", count: 1025), #""int""#) == 42208)

@@ -24,8 +24,23 @@ struct RegistryLogTests {
             key: #"{"subject": "s", "version": 1, "magic": 1, "keytype": "SCHEMA"}"#,
             value: #"{"id": 9, "schema": "\"int\""}"#)
         for flag in [false, true] { #expect(registry("DELETE /subjects/s?permanent=\(flag)") == json("[1]")) }
-        let loaded = try registry.compacted()
+        let loaded = registry.compacted()
         #expect(loaded.state.schemaCount == 0 && loaded.register("s", #""long""#) == 10)
+    }
+
+    @Test(arguments: ["ours", "theirs"]) func aConflictingRecordNeverTakesAnID(subject: String) throws {
+        registry.register("ours", #""int""#)
+        #expect(throws: RegistryRecord.Problem.self) {
+            try registry.append(
+                key: #"{"keytype":"SCHEMA","subject":"\#(subject)","version":1,"magic":1}"#,
+                value: #"{"id":1,"schema":"\"null\""}"#)
+        }
+        for record in registry.state.repairs { try registry.append(record) }
+        #expect(
+            registry.state.repairs.isEmpty
+                && registry.compacted()("GET /schemas/ids/1/schema") == .string("int"))
+        registry("DELETE /subjects/ours/versions/1")
+        #expect(registry.compacted()("GET /schemas/ids/1/schema") == .string("int"))
     }
 
     @Test(arguments: 1...20) func compactionChangesNoResponse(seed: Int) throws {
@@ -43,7 +58,7 @@ struct RegistryLogTests {
                 registry("\(pick("PUT", "DELETE")) /config/\(subject)", ["compatibility": .string("NONE")])
             }
         }
-        let loaded = try registry.compacted()
+        let loaded = registry.compacted()
         for line in ["GET /schemas?deleted=true&subjectPrefix=:*:", "GET /config/a", "GET /contexts"] {
             #expect(loaded(line) == registry(line))
         }

@@ -45,8 +45,10 @@ package final class ControlLoop {
         case .nextProducerID(let callback): services.producerIDs.next(callback)
         case .producerIDsWanted(let id): services.producerIDs.allocateBlock(for: id)
         case .createTopics(let names, let callback):
+            // The default settings would make the registry's topic unusable.
+            let reserved = loop.broker.config.servesSchemas ? TopicName.schemas : nil
             services.controller.autoCreateTopics(
-                names.filter { !services.initialTopics.isPending($0) }, callback)
+                names.filter { !services.initialTopics.isPending($0) && $0 != reserved }, callback)
         case .command(let command, let callback):
             services.controller.submit(command, deadline: loop.now.adding(milliseconds: 5000)) { [loop] in loop.post(callback.mail($0.result)) }
         case .isrProposed(let proposal): services.isr.add(proposal)

@@ -16,6 +16,16 @@ package enum SchemaTag: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// The message indexes after the tag in a header. Deserializers ignore what follows them.
+    package func messageIndexes(in header: UnsafeRawBufferPointer) -> [UInt8]? {
+        let rest = header.dropFirst(byteCount)
+        guard let first = rest.first else { return [0] }
+        guard first < 0x80,
+            let last = rest.indices.lazy.filter({ rest[$0] < 0x80 }).dropFirst(Int(first / 2)).first
+        else { return nil }
+        return Array(rest[...last])
+    }
+
     package var byteCount: Int { if case .id = self { 5 } else { 17 } }
 
     package var description: String {

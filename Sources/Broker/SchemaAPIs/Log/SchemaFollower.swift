@@ -28,6 +28,7 @@ final class SchemaFollower {
     private var image: ClusterImage
     private var waiting: (thisRound: [Waiter], nextRound: [Waiter]) = ([], [])
     private var isRunning: Bool = false
+    private var nextRepair: Instant?
     /// The other broker that a read is waiting for.
     private var source: BrokerID?
     private var timer: LoopTimers.Timer?
@@ -157,7 +158,21 @@ final class SchemaFollower {
         }
     }
 
+    private func repairIfNeeded() {
+        guard replay.ignoredCount > 0, nextRepair ?? loop.now <= loop.now, image.managesSchemas,
+            SchemaTopic.partition(in: image)?.leader == loop.nodeID, !replay.state.repairs.isEmpty
+        else { return }
+        let deadline = loop.now.adding(milliseconds: Self.pollMs)
+        nextRepair = deadline
+        loop.post(
+            toSchemas: .write(
+                .init(
+                    request: nil, allows: nil, deadline: deadline,
+                    callback: LoopCallback(on: loop.id) { _ in })))
+    }
+
     private func publish() {
+        repairIfNeeded()
         shared.publish(SchemaSnapshot(replay.state, at: replay.position))
         loop.broker.metrics.schemas.update {
             ($0.schemas, $0.subjects, $0.ignoredRecords, $0.isFailing) = (

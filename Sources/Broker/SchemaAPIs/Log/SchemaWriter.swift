@@ -14,7 +14,8 @@ import Vocabulary
 /// record nor one of another registry can have taken its id.
 final class SchemaWriter {
     struct Change: Sendable {
-        let request: SchemaRegistryRequest
+        /// Nil for `RegistryState.repairs`.
+        let request: SchemaRegistryRequest?
         let allows: (@Sendable (Access) -> Bool)?
         let deadline: Instant
         let callback: LoopCallback<Outcome>
@@ -64,14 +65,17 @@ final class SchemaWriter {
                     return finish(.notAppended(problem))
                 }
                 let snapshot = shared.current
-                RegistryWork.run(shared.call(change.request, on: snapshot, allows: change.allows), on: loop) {
-                    [unowned self] in
-                    if $0.records.isEmpty { finish(.done($0)) } else { append($0, at: snapshot.position) }
+                guard let request = change.request else {
+                    return append(RegistryOutcome(repairing: snapshot.state), at: snapshot.position)
+                }
+                RegistryWork.run(shared.call(request, on: snapshot, allows: change.allows), on: loop) {
+                    [unowned self] in append($0, at: snapshot.position)
                 }
             })
     }
 
     private func append(_ outcome: RegistryOutcome, at position: ReadSchemaLogRequest) {
+        if outcome.records.isEmpty { return finish(.done(outcome)) }
         guard let topic = loop.topology.topic(id: position.topicId), let partition = topic.partition(0) else {
             return finish(.notAppended("\(TopicName.schemas) has another leader"))
         }

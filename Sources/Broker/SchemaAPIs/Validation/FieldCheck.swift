@@ -62,7 +62,9 @@ struct FieldCheck {
                 payload: UnsafeRawBufferPointer(rebasing: field[tag.byteCount...]), steps: &steps)
         }
         guard stored?.format == .protobuf else { return try check(payload: field, steps: &steps) }
-        let indexes = header.count > tag.byteCount ? Array(header[tag.byteCount...]) : [0]
+        guard let indexes = tag.messageIndexes(in: header) else {
+            throw .invalid("the \(part)'s schema header has invalid message indexes")
+        }
         try (indexes + field).withUnsafeBufferPointer { joined throws(Failure) in
             try check(payload: UnsafeRawBufferPointer(joined), steps: &steps)
         }
@@ -81,7 +83,10 @@ struct FieldCheck {
 
     private mutating func resolve(_ tag: SchemaTag) throws(Failure) {
         (self.tag, recordName) = (nil, nil)
-        guard let schema = snapshot.state.schema(tag, in: rules.context) else {
+        guard
+            let schema = snapshot.state.schema(
+                tag, near: Subject(context: rules.context, name: "\(rules.topic)-\(part)"))
+        else {
             throw unknown("the \(part)'s schema \(tag) is not in the registry")
         }
         (stored, isJSON) = (schema, schema.format == .json)
@@ -115,7 +120,7 @@ struct FieldCheck {
             if steps <= 0 { throw .postponed }
         }
         let factor = isOnLoop && isJSON ? Self.jsonFactor : 1
-        let allowed = max(0, min(steps / factor, WorkBudget(payloadBytes: payload.count).remaining))
+        let allowed = max(0, steps / factor)
         var budget = WorkBudget(steps: allowed)
         defer { steps -= (allowed - budget.remaining) * factor }
         do { try parsed.validate(payload, budget: &budget) } catch {

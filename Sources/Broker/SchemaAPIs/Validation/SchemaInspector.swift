@@ -38,7 +38,7 @@ package final class SchemaInspector: RecordInspector {
             key: FieldCheck(isKey: true, rules, snapshot, shared.cache, phase),
             value: FieldCheck(isKey: false, rules, snapshot, shared.cache, phase)
         )
-        var steps = phase == .onLoop ? loopStepsLeft : 20 * Self.loopSteps + 64 * records.count
+        var steps = phase == .onLoop ? loopStepsLeft : 5_000_000 + 200 * min(records.count, 1 << 20)
         defer { if phase == .onLoop { loopStepsLeft = steps } }
         var (named, total, at) = ([(index: Int32, message: String)](), 0, 0)
         for index in 0..<count {

@@ -5,8 +5,9 @@ import Vocabulary
 
 /// The schema in a request's body.
 struct Candidate {
-    /// The text of earlier versions that one request may parse.
-    private static let comparedBytesMax: Int = 32 << 20
+    /// The earlier versions, with their references, that a check and a lookup may parse.
+    private static let comparedBytesMax: Int = 16 << 20
+    private static let searchedBytesMax: Int = 1 << 20
 
     private(set) var contract: DataContract
     private let call: RegistryCall
@@ -74,8 +75,11 @@ struct Candidate {
         // Another registry may have laid the text out differently, and Avro serializers send references inline.
         var bytes = 0
         return similar.last { entry in
-            bytes += entry.schema.text.utf8.count
-            guard bytes <= Self.comparedBytesMax, let other = try? call.parsed(entry.schema) else {
+            guard bytes <= Self.searchedBytesMax,
+                hasReferences(entry.schema) || format == .avro && references.isEmpty
+            else { return false }
+            defer { bytes += call.cache.weight(of: entry.schema) }
+            guard let other = try? call.parsed(entry.schema) else {
                 return false
             }
             if hasReferences(entry.schema) {
@@ -95,11 +99,7 @@ struct Candidate {
             versions.removeAll { $0.schema.contract.property(group) != contract.property(group) }
         }
         if !level.hasSuffix("TRANSITIVE") { versions = versions.suffix(1) }
-        guard versions.reduce(0, { $0 + $1.schema.text.utf8.count }) <= Self.comparedBytesMax else {
-            throw .invalidSchema(
-                "the versions to compare exceed \(Self.comparedBytesMax) bytes; delete old ones, or use a level that is not transitive"
-            )
-        }
+        var bytes = 0
         var budget = WorkBudget(steps: SchemaLimits.compatibilitySteps)
         let lenient = config["compatibilityPolicy"]?.string == "LENIENT"
         func compare(_ reader: any ParsedSchema, _ writer: any ParsedSchema, _ roles: String)
@@ -110,6 +110,12 @@ struct Candidate {
             }.map { "\($0) (\(level); \(roles))" }
         }
         for entry in versions.reversed() {
+            guard bytes <= Self.comparedBytesMax else {
+                throw .invalidSchema(
+                    "the versions to compare exceed \(Self.comparedBytesMax) bytes; delete old ones, or use a level that is not transitive"
+                )
+            }
+            defer { bytes += call.cache.weight(of: entry.schema) }
             let old: any ParsedSchema
             do { old = try call.cache.parsed(entry.schema, in: call.state) } catch {
                 return ["version \(entry.version) cannot be parsed: \(error.reason)"]

@@ -66,7 +66,8 @@ struct Deletion {
     {
         let (state, description) = (call.state, "delete versions \(versions.map(\.version))")
         guard isPermanent else {
-            return RegistryOutcome(response, after: [softDeletion], access, description)
+            return RegistryOutcome(
+                response, after: [softDeletion] + state.conflicts(with: versions), access, description)
         }
         var records = [
             RegistryRecord(
@@ -80,6 +81,7 @@ struct Deletion {
             if state.configs[subject] != nil { records += state.tombstones(.config(subject)) }
             if state.modes[subject] != nil { records += state.tombstones(.mode(subject)) }
         }
-        return RegistryOutcome(response, after: records, access, description + " permanently")
+        return RegistryOutcome(
+            response, after: records + state.conflicts(with: versions), access, description + " permanently")
     }
 }

@@ -23,9 +23,11 @@ struct Listings {
         }
         var bytes = 0
         let page = call.page(found) { subject, entry in
-            bytes += 200 + entry.schema.text.utf8.count
-            return bytes > Self.schemaBytesMax
-                ? .null : call.json(entry, of: subject, text: entry.schema.text)
+            if bytes > Self.schemaBytesMax { return .null }
+            bytes +=
+                200 + entry.schema.text.utf8.count
+                + JSON.object(entry.schema.attachments).description.utf8.count
+            return call.json(entry, of: subject, text: entry.schema.text)
         }
         if bytes <= Self.schemaBytesMax { return page }
         return RegistryOutcome(

@@ -144,7 +144,9 @@ struct Registration {
         for old in state.versions(of: subject, deleted: true)
         where old.isDeleted && old.id == entry.id && old.version < entry.version {
             let key = VersionKey(subject: subject, version: old.version)
-            if state.referrers(of: key, deleted: true).isEmpty { records += state.tombstones(.schema(key)) }
+            if state.referrers(of: key, deleted: true).isEmpty {
+                records += state.tombstones(.schema(key)) + state.conflicts(with: [old])
+            }
         }
         return RegistryOutcome(
             try response(entry), after: records, access,

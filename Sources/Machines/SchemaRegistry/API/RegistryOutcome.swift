@@ -18,7 +18,12 @@ package struct RegistryOutcome: Sendable {
     package private(set) var change: (access: SubjectAccess, description: String)?
     package private(set) var denied: SubjectAccess?
     /// Only a deletion could outdate it, so it may be sent while the state cannot be brought up to date.
-    package private(set) var isStable: Bool = false
+    package internal(set) var isStable: Bool = false
+
+    /// False for a known id, which is served without asking the leader.
+    package internal(set) var needsCatchUp: Bool = true
+
+    package init(repairing state: RegistryState) { (body, records) = ([], state.repairs) }
 
     init(text: String, isStable: Bool) { (body, self.isStable) = (Array(text.utf8), isStable) }
 

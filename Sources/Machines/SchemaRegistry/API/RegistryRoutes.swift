@@ -48,15 +48,17 @@ struct RegistryRoutes {
             Route("GET /subjects/*/versions") { try SubjectQueries($0, $1[0]).versions() },
             Route("GET /subjects/*/metadata") { try SubjectQueries($0, $1[0]).latestWithMetadata() },
             Route("GET /subjects/*/versions/*") {
-                try SubjectQueries($0, $1[0]).version($1[1], textOnly: false)
+                call, names in
+                try SubjectQueries(call, names[0]).inAnyContext { try $0.version(names[1], textOnly: false) }
             },
             Route("GET /subjects/*/versions/*/schema") {
-                try SubjectQueries($0, $1[0]).version($1[1], textOnly: true)
+                call, names in
+                try SubjectQueries(call, names[0]).inAnyContext { try $0.version(names[1], textOnly: true) }
             },
             Route("GET /subjects/*/versions/*/referencedby") {
                 try SubjectQueries($0, $1[0]).referrers(of: $1[1])
             },
-            Route("POST /subjects/*") { try SubjectQueries($0, $1[0]).lookUp() },
+            Route("POST /subjects/*") { try SubjectQueries($0, $1[0]).inAnyContext { try $0.lookUp() } },
             Route("POST /compatibility/subjects/*/versions") {
                 try SubjectQueries($0, $1[0]).check(against: nil)
             },

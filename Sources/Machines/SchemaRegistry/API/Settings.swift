@@ -33,10 +33,17 @@ struct Settings {
         let (access, body) = (try authorize(), try call.body())
         try call.requireWritable(scope)
         var changes: [(String, JSON)] = []
-        for (name, value) in body.members where value != .null {
+        for (name, value) in body.members {
+            // Null removes a setting.
+            if value == .null {
+                if state.configs[scope]?[name == "compatibility" ? "compatibilityLevel" : name] != nil {
+                    changes.append((name, value))
+                }
+                continue
+            }
             if let checked = try Self.checked(name, value) { changes.append((name, checked)) }
         }
-        guard !changes.isEmpty else {
+        guard !changes.isEmpty || body.members.contains(where: { $0.1 == .null }) else {
             throw RegistryError(
                 42203,
                 "The body changes nothing. Set \"compatibility\" to one of \(Self.levels.joined(separator: ", "))."

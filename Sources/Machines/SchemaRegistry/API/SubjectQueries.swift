@@ -11,6 +11,25 @@ struct SubjectQueries {
         try call.require(.describe, on: subject)
     }
 
+    /// A subject that names no context, and is not found, is tried in the others.
+    func inAnyContext(_ query: (SubjectQueries) throws -> RegistryOutcome) throws -> RegistryOutcome {
+        do { return try query(self) } catch let error as RegistryError
+            where error.code / 100 == 404 && subject.isInDefaultContext
+        {
+            let others = call.state.contexts.sorted().map {
+                Subject(context: $0.text, name: subject.name.text)
+            }
+            for other in others.filter({
+                $0 != subject && !call.state.versions(of: $0, deleted: true).isEmpty
+            }).prefix(16) {
+                guard var outcome = try? query(SubjectQueries(call, other.description)) else { continue }
+                outcome.isStable = false
+                return outcome
+            }
+            throw error
+        }
+    }
+
     func versions() throws(RegistryError) -> RegistryOutcome {
         let (deletedOnly, negates) = (call.flag("deletedOnly"), call.flag("deletedAsNegative"))
         let found = try existing(deleted: deletedOnly || call.flag("deleted")).filter {

@@ -7,12 +7,31 @@ struct DataContract: Sendable {
     private static let ruleFields: [String] = [
         "name", "doc", "kind", "mode", "type", "tags", "params", "expr", "onSuccess", "onFailure", "disabled",
     ]
+    /// The first of each is the default.
+    private static let ruleChoices: [String: [String]] = [
+        "kind": ["TRANSFORM", "CONDITION"],
+        "mode": ["WRITEREAD", "WRITE", "READ", "UPGRADE", "DOWNGRADE", "UPDOWN"],
+    ]
     private static let versionProperty: String = "confluent:version"
 
     private var metadata: JSON?
     private var ruleSet: JSON?
 
-    init(_ json: JSON) { (metadata, ruleSet) = (json.given("metadata"), json.given("ruleSet")) }
+    init(_ json: JSON) {
+        (metadata, ruleSet) = (json.given("metadata"), json.given("ruleSet").map(Self.withDefaults))
+    }
+
+    private static func withDefaults(_ ruleSet: JSON) -> JSON {
+        func completed(_ rule: JSON) -> JSON {
+            rule.overridden(
+                by: .object(["kind", "mode"].map { ($0, rule.given($0) ?? .of(ruleChoices[$0]?.first)) }))
+        }
+        guard ruleSet.isObject else { return ruleSet }
+        return .object(
+            ruleSet.members.map { name, value in
+                (name, value.array.map { .array($0.map(completed)) } ?? value)
+            })
+    }
 
     var members: [(String, JSON)] {
         (metadata.map { [("metadata", $0)] } ?? []) + (ruleSet.map { [("ruleSet", $0)] } ?? [])
@@ -24,11 +43,23 @@ struct DataContract: Sendable {
         func isMap(_ map: JSON?, _ isValid: (JSON) -> Bool) -> Bool {
             map.map { $0.isObject && $0.members.allSatisfy { isValid($0.1) } } ?? true
         }
+        func isRule(_ rule: JSON) -> Bool {
+            rule.given("name") != nil
+                && Self.ruleFields.allSatisfy { name in
+                    guard let value = rule.given(name) else { return true }
+                    return switch name {
+                    case "tags": isTexts(value)
+                    case "params": isMap(value) { $0.string != nil }
+                    case "disabled": value == .bool(value.isTrue)
+                    default: value.string.map { Self.ruleChoices[name]?.contains($0) ?? true } ?? false
+                    }
+                }
+        }
         let lists = Self.ruleLists.compactMap { ruleSet?.given($0) }
         return members.allSatisfy(\.1.isObject) && isMap(metadata?.given("tags"), isTexts)
             && isMap(metadata?.given("properties")) { $0.string != nil }
             && metadata?.given("sensitive").map(isTexts) != false
-            && lists.allSatisfy { $0.array?.allSatisfy { $0["name"]?.string != nil } == true }
+            && lists.allSatisfy { $0.array?.allSatisfy(isRule) == true }
     }
 
     func property(_ name: String) -> ExactText? { metadata?["properties"]?[name]?.string?.exact }
@@ -64,7 +95,7 @@ struct DataContract: Sendable {
         ])
         result.ruleSet = Self.merged([
             config.given("defaultRuleSet"), ruleSet ?? previous?.ruleSet, config.given("overrideRuleSet"),
-        ])
+        ]).map(Self.withDefaults)
         return result
     }
 

@@ -38,6 +38,13 @@ package final class ParseCache: Sendable {
         }
     }
 
+    /// About the work of parsing it, in bytes of text. Only valid after `parsed`.
+    func weight(of schema: StoredSchema) -> Int {
+        entries.withLock {
+            ($0.recent[ObjectIdentifier(schema)] ?? $0.older[ObjectIdentifier(schema)])?.weight
+        } ?? SchemaLimits.textBytes / 16
+    }
+
     /// Too slow for an event loop.
     package func parsed(_ schema: StoredSchema, in state: RegistryState) throws(InvalidSchema)
         -> any ParsedSchema

@@ -13,6 +13,8 @@ package struct RegistryState: Sendable {
     private var highestIDs: TreeDictionary<ExactText, Int32> = [:]
     /// Keys as other registries have written them. Each needs its own tombstone.
     private var spellings: TreeDictionary<RegistryRecord.Key, [[UInt8]]> = [:]
+    /// Ignored records, which must not take effect when compaction removes an earlier one.
+    private var conflicts: TreeDictionary<VersionKey, (id: Int32?, record: RegistryRecord)> = [:]
     private(set) var configs: TreeDictionary<Subject, JSON> = [:]
     private(set) var modes: TreeDictionary<Subject, String> = [:]
     private(set) var contexts: TreeSet<ExactText> = ["."]
@@ -55,16 +57,22 @@ package struct RegistryState: Sendable {
         referrers[key]?.filter { deleted || self[$0]?.isDeleted == false } ?? []
     }
 
-    package func schema(_ tag: SchemaTag, in context: String) -> StoredSchema? {
-        switch tag {
-        case .id(let number): schema(SchemaID(context: context.exact, number: number))
-        case .guid(let guid): ids(of: guid).first { $0.context == context.exact }.flatMap(schema)
+    /// - Parameter subject: gives the context, and decides between formats that share a text and so a GUID.
+    package func schema(_ tag: SchemaTag, near subject: Subject) -> StoredSchema? {
+        let subject = resolvingAlias(subject)
+        return switch tag {
+        case .id(let number): schema(SchemaID(context: subject.context, number: number))
+        case .guid(let guid):
+            subjects[subject]?.last { $0.schema.guid == guid }?.schema
+                ?? ids(of: guid).first { $0.context == subject.context }.flatMap(schema)
         }
     }
 
     /// A soft-deleted version counts, because consumers can still read its records.
     package func contains(_ schema: StoredSchema, in subject: Subject) -> Bool {
-        versions(of: resolvingAlias(subject), deleted: true).last { $0.schema.guid == schema.guid } != nil
+        versions(of: resolvingAlias(subject), deleted: true).last {
+            $0.schema === schema || $0.schema.isSame(as: schema)
+        } != nil
     }
 
     func resolvingAlias(_ subject: Subject) -> Subject {
@@ -87,6 +95,24 @@ package struct RegistryState: Sendable {
         ((spellings[key] ?? []) + [key.bytes]).map { RegistryRecord(key: $0, value: nil) }
     }
 
+    /// Writes the versions again whose keys an ignored record has taken.
+    package var repairs: [RegistryRecord] {
+        conflicts.keys.sorted().flatMap { key in
+            self[key].map {
+                tombstones(.schema(key)).dropLast() + [RegistryRecord($0, of: key.subject)]
+                    + conflicts(with: [$0])
+            } ?? []
+        }
+    }
+
+    /// The first record with an id wins. So when its record is written again, the ignored ones must follow it again.
+    func conflicts(with versions: [SubjectVersion]) -> [RegistryRecord] {
+        conflicts.sorted { $0.key < $1.key }.filter { key, conflict in
+            self[key] == nil
+                && versions.contains { $0.id == conflict.id && $0.schema.context == key.subject.context }
+        }.map(\.value.record)
+    }
+
     // MARK: - Replay
 
     package mutating func replay(_ record: RegistryRecord, timestamp: Int64) throws(RegistryRecord.Problem) {
@@ -103,10 +129,14 @@ package struct RegistryState: Sendable {
         switch key {
         case .schema(let place):
             guard place.version >= 0 else { throw .init("the version is negative") }
+            conflicts[place] = nil
             guard let value else { return remove(place) }
             // Even if the rest is unreadable, the id is taken.
             raiseHighestID(in: place.subject.context, to: value["id"]?.int32)
-            try insert(try SubjectVersion(value, at: place, timestamp: timestamp), at: place)
+            do { try insert(try SubjectVersion(value, at: place, timestamp: timestamp), at: place) } catch {
+                conflicts[place] = (value["id"]?.int32, record)
+                throw error
+            }
         case .config(let subject):
             configs[subject] = value.map {
                 .object($0.members.filter { !["subject", "offset", "ts"].contains($0.0) && $0.1 != .null })

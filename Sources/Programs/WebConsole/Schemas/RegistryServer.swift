@@ -66,7 +66,7 @@ package final class RegistryServer: Sendable {
             }
         }
         if case let call = schemas.call(request, allows: allows), call.isPlainLookup,
-            case let found = call.run(), found.isStable
+            case let found = call.run(), !found.needsCatchUp
         {
             return respond(HTTPServer.Answer(status: found.status, contentType: type, bytes: found.body))
         }
