@@ -43,6 +43,22 @@ struct RegistryLogTests {
         #expect(registry.compacted()("GET /schemas/ids/1/schema") == .string("int"))
     }
 
+    @Test func karapaceSortsKeysAndDeletesWithEmptyValues() throws {
+        let text = #"{"type":"int","b":1,"a":2}"#
+        func write(_ subject: String, id: Int) throws {
+            let value: JSON = ["id": .of(id), "schema": .string(#"{"a": 2, "b": 1, "type": "int"}"#)]
+            try registry.append(
+                key: #"{"keytype":"SCHEMA","subject":"\#(subject)","version":1,"magic":1}"#,
+                value: value.description)
+        }
+        registry.register("ours", text)
+        try write("shared", id: 1)
+        try write("theirs", id: 2)
+        #expect(registry.register("theirs", text) == 2)
+        try registry.append(key: #"{"keytype":"SCHEMA","subject":"ours","version":1,"magic":1}"#, value: "")
+        #expect(registry("GET /subjects") == .strings(["shared", "theirs"]))
+    }
+
     @Test(arguments: 1...20) func compactionChangesNoResponse(seed: Int) throws {
         var random = SeededGenerator(seed: UInt64(seed))
         func pick(_ choices: String...) -> String { choices[Int.random(in: choices.indices, using: &random)] }

@@ -73,6 +73,7 @@ struct Candidate {
             return same
         }
         // Another registry may have laid the text out differently, and Avro serializers send references inline.
+        let sorted = format == .protobuf || similar.isEmpty ? nil : StoredSchema.json(given)?.withSortedKeys
         var bytes = 0
         return similar.last { entry in
             guard bytes <= Self.searchedBytesMax,
@@ -84,6 +85,7 @@ struct Candidate {
             }
             if hasReferences(entry.schema) {
                 return other.storedText(normalized: normalizes).exact == text.exact
+                    || sorted.map(entry.schema.isSorted(json:)) == true
             }
             return references.isEmpty
                 && other.text(format: "resolved")?.exact == parsed.storedText(normalized: false).exact

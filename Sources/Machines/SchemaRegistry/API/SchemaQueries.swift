@@ -9,10 +9,12 @@ struct SchemaQueries {
     private let uses: [VersionKey]
     private let subject: Subject
     private let entry: SubjectVersion
+    /// A context that this broker has not read yet could have the named subject.
+    private var isGuess: Bool = false
 
     init(_ call: RegistryCall, id text: String) throws(RegistryError) {
         guard let number = Int32(text) else { throw .noRoute }
-        let hint = Subject(call.parameter("subject") ?? "", in: call.context)
+        let hint = call.state.resolvingAlias(Subject(call.parameter("subject") ?? "", in: call.context))
         func find(in context: ExactText) -> VersionKey? {
             let subject = Subject(context: context.text, name: hint.name.text)
             return call.state.versions(of: subject, deleted: true).last { $0.id == number }.map {
@@ -29,6 +31,7 @@ struct SchemaQueries {
             uses: call.state.uses(
                 of: SchemaID(context: preferred?.subject.context ?? hint.context, number: number)),
             preferred: preferred)
+        isGuess = hint.isInDefaultContext && !hint.isContext && preferred?.subject != hint
     }
 
     init(_ call: RegistryCall, guid text: String) throws(RegistryError) {
@@ -52,12 +55,16 @@ struct SchemaQueries {
 
     func schema() throws(RegistryError) -> RegistryOutcome {
         let json = call.json(entry, of: subject, hasID: false, text: try call.text(of: entry.schema))
-        guard call.flag("fetchMaxId") else { return RegistryOutcome(json, isStable: true) }
-        return RegistryOutcome(json.adding(["maxId": .of(call.state.highestID(in: subject.context))]))
+        if call.flag("fetchMaxId") {
+            return RegistryOutcome(json.adding(["maxId": .of(call.state.highestID(in: subject.context))]))
+        }
+        var outcome = RegistryOutcome(json, isStable: isStable)
+        outcome.needsCatchUp = isGuess
+        return outcome
     }
 
     func text() throws(RegistryError) -> RegistryOutcome {
-        RegistryOutcome(text: try call.text(of: entry.schema), isStable: true)
+        RegistryOutcome(text: try call.text(of: entry.schema), isStable: isStable)
     }
 
     func subjects() -> RegistryOutcome {
@@ -76,6 +83,8 @@ struct SchemaQueries {
         }
         return call.page(ids) { ["context": .string($0.context.text), "id": .of($0.number)] }
     }
+
+    private var isStable: Bool { !isGuess || !subject.isInDefaultContext || call.state.contexts.count == 1 }
 
     private var listed: [VersionKey] {
         let deleted = call.flag("deleted")

@@ -118,7 +118,8 @@ package struct RegistryState: Sendable {
     package mutating func replay(_ record: RegistryRecord, timestamp: Int64) throws(RegistryRecord.Problem) {
         guard let key = try RegistryRecord.Key(FlatJSON.parse(record.key) ?? .null) else { return }
         let value = record.value.flatMap(FlatJSON.parse)
-        guard record.value == nil || value?.isObject == true else {
+        // Karapace deletes with an empty value.
+        guard record.value?.isEmpty != false || value?.isObject == true else {
             throw .init("the value is not a JSON object")
         }
         if record.key != key.bytes {
@@ -166,7 +167,10 @@ package struct RegistryState: Sendable {
         var entry = entry
         let id = SchemaID(context: key.subject.context, number: entry.id)
         if let known = schema(id) {
-            guard known.text.exact == entry.schema.text.exact else {
+            guard
+                known.text.exact == entry.schema.text.exact || known.isSorted(entry.schema.text)
+                    || entry.schema.isSorted(known.text)
+            else {
                 throw .init("the id \(entry.id) already belongs to another schema")
             }
             entry.schema = known

@@ -1,5 +1,6 @@
 import Cryptography
 import JSONValues
+import SchemaModel
 package import Schemas
 import Vocabulary
 
@@ -58,6 +59,17 @@ package final class StoredSchema: Sendable {
             && references == other.references
     }
 
+    /// Whether its text is `other` with sorted keys, as Karapace stores it.
+    func isSorted(_ other: String) -> Bool {
+        format != .protobuf && Self.json(other).map { isSorted(json: $0.withSortedKeys) } == true
+    }
+
+    func isSorted(json sorted: JSON) -> Bool { Self.json(text) == sorted }
+
+    static func json(_ text: String) -> JSON? {
+        try? JSON.parse(Array(text.utf8), depthMax: SchemaLimits.depth)
+    }
+
     /// The members between `schemaType` and `schema`, in records and responses.
     var attachments: [(String, JSON)] {
         (references.isEmpty ? [] : [("references", .array(references.map(\.json)))]) + contract.members
@@ -81,6 +93,12 @@ extension JSON {
         let value = self[name]
         if case .null? = value { return nil }
         return value
+    }
+
+    var withSortedKeys: JSON {
+        if let array { return .array(array.map(\.withSortedKeys)) }
+        return isObject
+            ? .object(members.sorted { $0.0.exact < $1.0.exact }.map { ($0, $1.withSortedKeys) }) : self
     }
 
     var isObject: Bool { if case .object = self { true } else { false } }
