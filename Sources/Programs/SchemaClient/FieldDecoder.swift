@@ -65,7 +65,7 @@ package final class FieldDecoder {
             return decode(UnsafeRawBufferPointer(rebasing: field[tag.byteCount...]), tag, entry)
         }
         guard entry.schema.source.format == .protobuf else { return decode(field, tag, entry) }
-        let indexes: [UInt8] = header.count > tag.byteCount ? Array(header[tag.byteCount...]) : [0]
+        let indexes: [UInt8] = tag.messageIndexes(in: header) ?? [1]  // A negative count, which fails.
         return (indexes + field).withUnsafeBytes { decode($0, tag, entry) }
     }
 
