@@ -64,6 +64,11 @@ def test_a_printed_schema_registers_as_the_same_version(run, registry, tmp_path)
     assert ["same", "1", str(number), "AVRO"] in map(str.split, run("schema list").stdout.splitlines())
 
 
+def test_a_carriage_return_ends_a_protobuf_comment(run):
+    run("schema register returns - -f protobuf", 'syntax = "proto3";\r// note\rmessage M {}\r')
+    assert "message M" in run("schema get returns").stdout
+
+
 def test_check_has_an_exit_code_for_each_outcome(run, registry):
     check = "schema check checked - -f avro"
     assert "does not exist" in run(check, avro(n="int")).stderr

@@ -52,17 +52,18 @@ private struct RegistryDecoder: RecordDecoder {
     func decode(_ record: RecordView, of topic: String, in records: UnsafeRawBufferPointer) throws
         -> DecodedRecord
     {
-        var isRetry = false
+        var failures = 0
         while true {
             do {
-                if isRetry { try session.prepareRetry() }
+                if failures > 0 { try session.prepareRetry() }
                 return DecodedRecord(
                     key: field(try keys[topic]?.decode(record, in: records)),
                     value: field(try values[topic]?.decode(record, in: records)))
             } catch {
                 guard waitsForRegistry, isOutage(error) else { throw reported(error) }
-                if !isRetry { complain("cannot look up a schema (\(error)); retrying") }
-                isRetry = true
+                // The first failure may only mean that the idle connection was closed.
+                if failures == 1 { complain("cannot look up a schema (\(error)); retrying") }
+                failures += 1
             }
         }
     }

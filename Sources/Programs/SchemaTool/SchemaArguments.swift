@@ -47,7 +47,7 @@ struct SchemaFileOptions: ParsableArguments {
             throw ValidationError(
                 "The name '\(path)' does not tell the format. Pass --format avro, protobuf or json.")
         }
-        guard let bytes = readInput(path) else {
+        guard var bytes = readInput(path) else {
             throw Failure.failed("cannot read \(path): \(String(cString: strerror(errno)))")
         }
         guard (1...SchemaLimits.textBytes).contains(bytes.count) else {
@@ -55,6 +55,9 @@ struct SchemaFileOptions: ParsableArguments {
                 "\(path) is \(bytes.isEmpty ? "empty" : "larger than the limit of \(SchemaLimits.textBytes) bytes")"
             )
         }
+        // With only carriage returns, a Protobuf comment would hide the rest of the file.
+        let lineFeed = UInt8(ascii: "\n")
+        if !bytes.contains(lineFeed) { bytes = bytes.map { $0 == UInt8(ascii: "\r") ? lineFeed : $0 } }
         guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
             throw Failure.failed("\(path) is not UTF-8 text; save it as UTF-8")
         }

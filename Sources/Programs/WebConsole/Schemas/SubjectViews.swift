@@ -84,7 +84,8 @@ extension APIError {
             case 500...: (503, "SCHEMA_REGISTRY_UNAVAILABLE")
             default: (400, "INVALID_REQUEST")
             }
-        self.init(status, code, failure.description)
+        let advice = failure.isOff ? " If another broker has the listener, use its console." : ""
+        self.init(status, code, failure.description + advice)
     }
 }
 
