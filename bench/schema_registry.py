@@ -62,8 +62,13 @@ def loading() -> None:
             place = {"subject": f"service-{number // 5}-value", "version": number % 5 + 1}
             text = avro(f"Record{number}", **FIELDS)
             text_bytes += len(text)
-            key, value = {"keytype": "SCHEMA", **place, "magic": 1}, {**place, "id": number, "schema": text, "deleted": False}
-            producer.produce("_schemas", json.dumps(value, separators=(",", ":")), json.dumps(key, separators=(",", ":")))
+            key, value = (
+                {"keytype": "SCHEMA", **place, "magic": 1},
+                {**place, "id": number, "schema": text, "deleted": False},
+            )
+            producer.produce(
+                "_schemas", json.dumps(value, separators=(",", ":")), json.dumps(key, separators=(",", ":"))
+            )
         assert producer.flush(300) == 0
         for _ in range(3):
             server.stop()
@@ -79,7 +84,9 @@ def samples(registry: Registry) -> dict[str, bytes]:
     registry.call("PUT", "config", {"compatibility": "NONE"})
     number, text = b"\x80\x80\x80\x01", b"x" * 96
     fields = "".join(f"int64 n{index} = {index + 1}; string s{index} = {index + 16};" for index in range(10))
-    message = b"".join(bytes([index + 1 << 3]) + number + bytes([index + 16 << 3 | 2, 1, 96]) + text for index in range(10))
+    message = b"".join(
+        bytes([index + 1 << 3]) + number + bytes([index + 16 << 3 | 2, 1, 96]) + text for index in range(10)
+    )
     proto = registry.register("t-value", f'syntax = "proto3"; message M {{ {fields} }}', schemaType="PROTOBUF")
     return {
         "Avro": framed(registry.register("t-value", avro(**FIELDS)), (number + b"\xc0\x01" + text) * 10),

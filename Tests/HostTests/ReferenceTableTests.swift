@@ -53,6 +53,7 @@ struct ReferenceTableTests {
     /// The text of `/metrics`, with a sample of every labelled metric.
     private func scrape() -> String {
         let metrics = Metrics()
+        _ = metrics.schemas.addViolations(1, in: "t", at: Instant(nanoseconds: 0))
         var counters = LoopCounters()
         counters.request(ApiKey.produce.rawValue, nanoseconds: 1)
         var errors = ErrorCounts()

@@ -5,17 +5,18 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from confluent_kafka import Producer
 
-from broker import binary, eventually
+from broker import binary, eventually, needletail
 from cluster import logged, metric
 from http_api import basic
 from mirroring import RunningMirror, mirror
 from ports import free_port
 from registry import LISTENER, Registry, avro, enable, framed, send, start
-from secured import SecuredCluster, password
+from secured import SecuredCluster, password, sasl_config, write_config
 from tiering import leader, properties, wait_restore_point
 
 COMPACT = {"cleanup.policy": "compact"}
@@ -24,7 +25,16 @@ COMPACT = {"cleanup.policy": "compact"}
 def write_as_another_registry(cluster, subject, number, schema):
     key = {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1}
     value = {"subject": subject, "version": 1, "id": number, "schema": schema, "deleted": False}
-    producer = Producer(cluster.client_config({"compression.type": "gzip", "acks": 1, "enable.idempotence": False, "bootstrap.servers": cluster.servers[0].bootstrap}))
+    producer = Producer(
+        cluster.client_config(
+            {
+                "compression.type": "gzip",
+                "acks": 1,
+                "enable.idempotence": False,
+                "bootstrap.servers": cluster.servers[0].bootstrap,
+            }
+        )
+    )
     assert send(producer, "_schemas", [json.dumps(value).encode()], key=json.dumps(key)) == [None]
 
 
@@ -57,6 +67,11 @@ def test_ids_are_unique_and_found_everywhere_through_a_failover(new_cluster):
     assert registries[0].get(f"schemas/ids/{ids[1]}")["subject"] == "s1"
     assert registries[0].code("GET", "schemas/ids/999") == 50001
     assert metric(cluster.running[0], "broker_registry_unavailable") == 1
+    with ThreadPoolExecutor(1) as pool:
+        listing = pool.submit(needletail, "schema", "list", "s0", "-b", cluster.running[0].bootstrap)
+        time.sleep(0.5)
+        cluster.start()
+        assert listing.result().returncode == 0
 
 
 def test_the_topic_is_protected_also_by_brokers_without_the_listener(new_cluster):
@@ -68,7 +83,9 @@ def test_the_topic_is_protected_also_by_brokers_without_the_listener(new_cluster
     cluster.create("_schemas", [[1]], COMPACT)
     assert registry.register("s", '"int"') == 1
     assert "would lose all schemas" in cluster.tool("topic", "delete", "_schemas", code=1)
-    assert "could lose schemas" in cluster.tool("topic", "alter", "_schemas", "--config", "cleanup.policy=delete", code=1)
+    assert "could lose schemas" in cluster.tool(
+        "topic", "alter", "_schemas", "--config", "cleanup.policy=delete", code=1
+    )
     assert "exactly one partition" in cluster.tool("topic", "alter", "_schemas", "--partitions", 2, code=1)
     eventually(lambda: len(cluster.topics()["_schemas"][0].isrs) == 2, what="a second replica")
     cluster.tool("topic", "delete", "_schemas", "--force")
@@ -87,6 +104,9 @@ def test_another_registry_keeps_working_and_its_schemas_are_used(new_cluster):
     producer = Producer(cluster.client_config({"enable.idempotence": False}))
     assert send(producer, "t", [framed(40, b"\2")]) == [None] and send(producer, "t", [framed(40)])[0]
 
+    assert "would lose all schemas" in cluster.tool("topic", "delete", "_schemas", code=1)
+    assert "reset to its default" in cluster.tool("topic", "alter", "t", "--delete-config", "value.schema.validation")
+
     registry = enable(server)
     server.restart()
     assert registry.register("t-value", '"int"') == 40 and registry.register("ours", '"long"') == 41
@@ -101,7 +121,9 @@ def test_another_registry_keeps_working_and_its_schemas_are_used(new_cluster):
 
 
 def test_an_uncommitted_record_keeps_its_id(new_cluster):
-    cluster = new_cluster(3, {"min.insync.replicas": 2, "offsets.topic.replication.factor": 2, "broker.session.timeout.ms": 30_000})
+    cluster = new_cluster(
+        3, {"min.insync.replicas": 2, "offsets.topic.replication.factor": 2, "broker.session.timeout.ms": 30_000}
+    )
     registry = start(cluster)[0]
     follower = next(server for server in cluster.servers[1:] if server is not cluster.leader())
     cluster.create("_schemas", [[1, follower.number]], COMPACT)
@@ -151,11 +173,19 @@ def test_tls_logins_acls_and_the_audit_log_are_the_brokers(tmp_path):
         for headers in {}, basic("alice", "wrong"):
             assert Registry(port, headers, context).code("GET", f"schemas/ids/{secret}") == 401
         alice = Registry(port, basic("alice", password("alice")), context)
-        cluster.tool("acl", "add", "--user", "alice", "--operation", "write", "--topic", "/subjects/shop-", "--prefixed")
+        cluster.tool(
+            "acl", "add", "--user", "alice", "--operation", "write", "--topic", "/subjects/shop-", "--prefixed"
+        )
         eventually(lambda: alice.code("POST", "subjects/shop-a/versions", {"schema": '"int"'}) == 200, what="the ACL")
         assert alice.get("subjects") == ["shop-a"]
         assert alice.code("GET", f"schemas/ids/{secret}") == alice.code("DELETE", "subjects/shop-a") == 40301
         assert alice.code("PUT", "config", {"compatibility": "NONE"}) == 40301
+        cluster.tool("acl", "add", "--user", "alice", "--operation", "read", "--topic", "t")
+        cluster.create("t")
+        cluster.write("t", {0: [framed(secret)]})
+        config = write_config(tmp_path / "alice", sasl_config(cluster.authority, "alice"))
+        done = needletail("consume", "t", "--decode", "value", "-b", other.bootstrap, "--command-config", str(config))
+        assert (done.returncode, done.stdout) == (1, "") and "ACLs do not allow" in done.stderr
         eventually(lambda: logged(holder, "audit=change", "User:alice", "/subjects/shop-a", "register version 1"))
         eventually(lambda: logged(other, "audit=denial", "User:alice", "/subjects/secret"))
     finally:

@@ -61,7 +61,10 @@ def test_serializers_round_trip_through_a_validating_topic(running, kind, in_hea
     else:
         # The second message of a file with imports.
         value = RetryInfo(retry_delay={"seconds": 1 << 30})
-        write, read = ProtobufSerializer(RetryInfo, ours, conf), ProtobufDeserializer(RetryInfo, schema_registry_client=theirs)
+        write, read = (
+            ProtobufSerializer(RetryInfo, ours, conf),
+            ProtobufDeserializer(RetryInfo, schema_registry_client=theirs),
+        )
     context = SerializationContext(topic, MessageField.VALUE, [])
     data = write(value, context)
     assert "does not match schema" in refusal(cluster, topic, data[:-1], headers=context.headers)

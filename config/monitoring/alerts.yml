@@ -240,6 +240,20 @@ groups:
         annotations:
           summary: "Partitions on {{ $labels.instance }} take no writes until they are downloaded."
           description: "Check its download rate and the object store."
+      - alert: NeedletailRegistryUnavailable
+        expr: broker_registry_unavailable > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read the schema registry."
+          description: "Its log has the reason."
+      - alert: NeedletailRegistryIgnoresRecords
+        expr: broker_registry_ignored_records > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} ignores records of _schemas."
+          description: "Check what else writes to that topic."
       - alert: NeedletailCertificateExpiring
         expr: broker_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -577,6 +577,32 @@ tests:
             exp_annotations:
               summary: "Requests from a1 to the object store keep failing."
               description: "Run 'needletail config check FILE --probe-bucket' on it."
+  - name: NeedletailRegistryUnavailable fires after five minutes
+    interval: 1m
+    input_series:
+      - {series: 'broker_registry_unavailable{job="needletail", cluster="a", instance="a1"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: NeedletailRegistryUnavailable, eval_time: 4m, exp_alerts: []}
+      - alertname: NeedletailRegistryUnavailable
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: needletail, cluster: a, instance: a1}
+            exp_annotations:
+              summary: "a1 cannot read the schema registry."
+              description: "Its log has the reason."
+  - name: NeedletailRegistryIgnoresRecords fires after five minutes
+    interval: 1m
+    input_series:
+      - {series: 'broker_registry_ignored_records{job="needletail", cluster="a", instance="a1"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: NeedletailRegistryIgnoresRecords, eval_time: 4m, exp_alerts: []}
+      - alertname: NeedletailRegistryIgnoresRecords
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: needletail, cluster: a, instance: a1}
+            exp_annotations:
+              summary: "a1 ignores records of _schemas."
+              description: "Check what else writes to that topic."
   - name: NeedletailPartitionsStuckRestoring fires, but not for a short download
     interval: 1m
     input_series:

@@ -30,7 +30,10 @@ package final class DeleteTopicsHandler: AnyBrokerHandler {
 
     private func protection(of name: String) -> InternalTopic? {
         guard name == TopicName.schemas else { return InternalTopic(named: name) }
-        return loop.image.managesSchemas || loop.broker.config.servesSchemas ? .schemas : nil
+        let isUsed = loop.image.topicsByName.contains {
+            SchemaConfig.validation(of: $0.name, in: loop.image) != nil
+        }
+        return isUsed || loop.image.managesSchemas || loop.broker.config.servesSchemas ? .schemas : nil
     }
 
     package func handle(_ request: DeleteTopicsRequest, _ reply: Reply<DeleteTopicsResponse>) {

@@ -24,6 +24,7 @@ package final class FieldDecoder {
     private let subject: String
     private let isKey: Bool
     private let missesMax: Int
+    private let throwsIfDenied: Bool
     private var entries: [SchemaTag: Entry] = [:]
     private var cachedBytes: Int = 0
     private var misses: [SchemaTag: String] = [:]
@@ -31,9 +32,11 @@ package final class FieldDecoder {
 
     /// - Parameter missesMax: the failed lookups after which lookups pause. Binary data may look like a new id in every record.
     package init(
-        _ registry: RegistryClient, topic: String, isKey: Bool, context: String?, missesMax: Int = .max
+        _ registry: RegistryClient, topic: String, isKey: Bool, context: String?, missesMax: Int = .max,
+        throwsIfDenied: Bool = false
     ) {
         (self.registry, self.isKey, self.missesMax) = (registry, isKey, missesMax)
+        self.throwsIfDenied = throwsIfDenied
         subject = Self.subject(of: topic, isKey: isKey, context: context)
     }
 
@@ -98,7 +101,9 @@ package final class FieldDecoder {
             if cachedBytes > Self.cachedBytesMax { (entries, cachedBytes) = ([:], 0) }
             entries[tag] = (schema, parsed)
             cachedBytes += 1024 + bytes
-        } catch let failure as RegistryFailure where failure.status < 500 {
+        } catch let failure as RegistryFailure
+            where failure.status < 500 && !(throwsIfDenied && failure.status == 403)
+        {
             misses[tag] = failure.description
         }
         return entries[tag]

@@ -40,8 +40,19 @@ package struct RegistryClient {
             (parameter.name, parameter.value) = (name, value)
             return parameter
         }
-        return try method == "DELETE"
-            ? sendToServingBroker(request) : connection.retrying { try sendToServingBroker(request) }
+        if method == "DELETE" { return try sendToServingBroker(request) }
+        var outage: RegistryFailure?
+        do {
+            return try connection.retrying {
+                outage = nil
+                do { return try sendToServingBroker(request) } catch let failure as RegistryFailure
+                    where failure.isTemporary
+                {
+                    outage = failure
+                    throw ClientError.timedOut
+                }
+            }
+        } catch let error as ClientError { throw outage ?? error }
     }
 
     /// Until the first schema is registered, only the brokers with a listener serve the registry.

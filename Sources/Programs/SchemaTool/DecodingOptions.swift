@@ -35,7 +35,8 @@ package struct DecodingOptions: ParsableArguments {
         func decoders(_ field: Fields) -> [String: FieldDecoder] {
             guard decode.contains(field) || decode.contains(.both) else { return [:] }
             return topics.reduce(into: [:]) {
-                $0[$1] = FieldDecoder(registry, topic: $1, isKey: field == .key, context: schemaContext)
+                $0[$1] = FieldDecoder(
+                    registry, topic: $1, isKey: field == .key, context: schemaContext, throwsIfDenied: true)
             }
         }
         return RegistryDecoder(

@@ -45,6 +45,11 @@ struct SchemaConfigure: ParsableCommand {
             for case (let resource, let member, let value?) in changes {
                 try set(member, to: value, at: [resource, subject].compactMap { $0 }, registry)
             }
+            if let subject, !subject.hasSuffix(":") {
+                do { _ = try registry.versions(of: subject) } catch let failure as RegistryFailure
+                    where failure.status == 404
+                { complain("warning: \(subject) has no schemas yet") }
+            }
             return try registry.settings(of: subject)
         }
         guard json else {

@@ -119,6 +119,7 @@ struct SchemaCompare: ParsableCommand {
         VersionArgument?
     @OptionGroup var input: SchemaFileOptions
     @Flag(help: "Exit with 2 if there are differences.") var exitCode: Bool = false
+    @Flag(help: "Normalize the file and the version first.") var normalize: Bool = false
     @Flag(help: "Print one line of JSON.") var json: Bool = false
 
     func validate() throws {
@@ -152,7 +153,8 @@ struct SchemaCompare: ParsableCommand {
         let normalizes =
             try registry.send("GET", ["config", subject], ["defaultToGlobal": "true"])["normalize"]?.isTrue
             == true
-        let text = try registry.parse(source, of: subject).schema.storedText(normalized: normalizes)
+        let text = try registry.parse(source, of: subject).schema.storedText(
+            normalized: normalize || normalizes)
         return SchemaSource(source.format, text, references: source.references)
     }
 

@@ -93,7 +93,7 @@ package struct RegistryCall: Sendable {
         if isAllowed(access) { return access }
         var error = RegistryError(
             40301,
-            "No ACL allows this user to \(operation) \(name ?? (subject.isContext ? "a whole context" : "subject '\(subject)'"))."
+            "The ACLs do not allow this user to \(operation) \(name ?? (subject.isContext ? "a whole context" : "subject '\(subject)'"))."
         )
         error.denied = access
         throw error

@@ -91,6 +91,9 @@ package struct ACLResourceOptions: ParsableArguments {
     }
 
     package func validate() throws {
+        if subject.contains(where: { $0.hasPrefix(":.:") }) {
+            throw ValidationError("ACLs name a subject of the default context without ':.:'.")
+        }
         if subject.contains("") { throw ValidationError("--subject must not be empty.") }
         if let resource = all.first(where: { $0.name.isEmpty }) {
             throw ValidationError("\(resource.type.option) must not be empty.")

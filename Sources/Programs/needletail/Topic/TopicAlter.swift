@@ -89,7 +89,7 @@ struct TopicAlter: ParsableCommand {
         let response = try session.call(AdminRequests.describeTopicConfigs([name]))
         let known = response.results.flatMap(\.configs).map(\.name)
         for key in deleteConfig {
-            if known.isEmpty || known.contains(key) {
+            if known.isEmpty || known.contains(key) || ConfigCatalogue.unlistedTopicNames.contains(key) {
                 print("\(name): \(key) reset to its default")
             } else {
                 complain("warning: unknown topic config '\(key)'")

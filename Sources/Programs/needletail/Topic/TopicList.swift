@@ -52,7 +52,7 @@ struct TopicDelete: ParsableCommand {
     @Argument(help: "Names of the topics.") var names: [String]
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Succeed if a topic does not exist.") var ifExists = false
-    @Flag(help: "Allow deleting internal topics, which loses all committed offsets or transaction state.") var force = false
+    @Flag(help: "Allow deleting internal topics, which loses all committed offsets, transaction state or schemas.") var force = false
 
     func validate() throws {
         if !force, let name = names.first(where: TopicName.isInternal) {
