@@ -93,7 +93,7 @@ let modules: [Module] = [
     Module(layer: .machines, name: "CRegex", kind: .cxx(links: "re2")),
     Module(layer: .machines, name: "Authentication", optimization: .size, uses: ["Vocabulary", "Cryptography", "JSONValues", "CRegex"]),
     Module(layer: .machines, name: "Schemas", uses: ["SchemaModel", "AvroSchemas", "JSONSchemas", "ProtobufSchemas"]),
-    Module(layer: .machines, name: "SchemaRegistry", optimization: .size, uses: ["Vocabulary", "JSONValues", "Cryptography", "Messages", "SchemaModel", "Schemas"], packages: ["HashTreeCollections"]),
+    Module(layer: .machines, name: "SchemaRegistry", uses: ["Vocabulary", "JSONValues", "Cryptography", "Messages", "SchemaModel", "Schemas"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Coordinators", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "CRegex"], packages: ["HeapModule"]),
     Module(layer: .machines, name: "Groups", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections"]),
     Module(layer: .machines, name: "Shares", uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Coordinators"], packages: ["HashTreeCollections", "HeapModule"]),

@@ -51,6 +51,7 @@ package final class Simulation {
         options.faults.rotting = Array(options.faults.rotting.filter { $0 <= options.voters }.prefix((options.voters - 1) / 2))
         options.dropFaultsThatExcludeShares()
         options.fitStore()
+        if options.usesSchemas { options.startsAtInitialVersion = false }
         options.fitOperatorFaults()
         options.fitSeparateControllers()
         options.fitCompaction()

@@ -10,7 +10,9 @@ package enum SchemaTag: Hashable, Sendable, CustomStringConvertible {
         if bytes.count >= 5, bytes[0] == 0 {
             self = .id(Int32(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: Int32.self)))
         } else if bytes.count >= 17, bytes[0] == 1 {
-            self = .guid(SchemaGUID(bytes: bytes[1..<17]))
+            self = .guid(
+                SchemaGUID(
+                    value: UInt128(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt128.self))))
         } else {
             return nil
         }
@@ -40,7 +42,9 @@ package enum SchemaTag: Hashable, Sendable, CustomStringConvertible {
 package struct SchemaGUID: Hashable, Sendable, CustomStringConvertible {
     private let value: UInt128
 
-    package init(bytes: some Sequence<UInt8>) { value = bytes.reduce(0) { $0 << 8 | UInt128($1) } }
+    package init(bytes: [UInt8]) { value = bytes.reduce(0) { $0 << 8 | UInt128($1) } }
+
+    fileprivate init(value: UInt128) { self.value = value }
 
     package init?(_ text: String) {
         let digits = text.filter { $0 != "-" }

@@ -46,12 +46,15 @@ struct FlatJSON {
 
     /// After the opening quote.
     private mutating func string() -> String? {
+        let (bytes, scratch) = (bytes, scratch)
         var (next, count) = (at, 0)
         while next + 1 < bytes.count, bytes[next] >= 0x20 {
             var byte = bytes[next]
             if byte == UInt8(ascii: "\"") {
                 at = next + 1
-                return String(validating: UnsafeBufferPointer(rebasing: scratch[..<count]), as: UTF8.self)
+                // Repairing invalid UTF-8 changes the bytes.
+                let text = String(decoding: UnsafeBufferPointer(rebasing: scratch[..<count]), as: UTF8.self)
+                return text.utf8Span.isKnownASCII || text.utf8.elementsEqual(scratch[..<count]) ? text : nil
             }
             if byte == UInt8(ascii: "\\") {
                 next += 1
@@ -68,7 +71,9 @@ struct FlatJSON {
     }
 
     private mutating func take(_ token: StaticString) -> Bool {
-        guard token.withUTF8Buffer({ bytes[at...].starts(with: $0) }) else { return false }
+        for index in 0..<token.utf8CodeUnitCount {
+            guard at + index < bytes.count, bytes[at + index] == token.utf8Start[index] else { return false }
+        }
         at += token.utf8CodeUnitCount
         return true
     }
