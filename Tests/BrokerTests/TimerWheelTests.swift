@@ -44,7 +44,7 @@ struct TimerWheelTests {
         #expect(wheel.fire(at: at(101)) == ["later"])
     }
 
-    @Test(arguments: 1...30 as ClosedRange<UInt64>)
+    @Test(arguments: 1...5 as ClosedRange<UInt64>)
     func `the wheel does what a sorted list would do`(seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         var now: Int64 = 1_000

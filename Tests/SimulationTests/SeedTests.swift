@@ -10,7 +10,10 @@ struct SeedTests {
 
     @Test(arguments: seeds)
     func `a cluster keeps its promises through whatever this seed does to it`(seed: UInt64) {
-        let result = Simulation(seed: seed).run()
+        // Tests/run gives the release build the full runs.
+        var options = SimulationOptions(seed: seed)
+        options.faultyMs = min(options.faultyMs, 3000)
+        let result = Simulation(seed: seed, options: options).run()
         #expect(
             result.failure == nil,
             """
