@@ -114,7 +114,7 @@ def test_another_registry_keeps_working_and_its_schemas_are_used(new_cluster):
     assert registry.register("ours", '"double"') == 43
     write_as_another_registry(cluster, "clash", 43, '"null"')
     assert registry.get("subjects") == ["ours", "t-value", "theirs"]
-    assert logged(server, "ERROR", "the id 43 already belongs to another schema")
+    eventually(lambda: logged(server, "ERROR", "the id 43 already belongs to another schema"))
     assert metric(server, "broker_registry_ignored_records") == 1
     write_as_another_registry(cluster, "ours", 41, '"null"')
     eventually(lambda: b"long" in cluster.values("_schemas")[0][-1], what="the overwritten version again")

@@ -18,6 +18,7 @@ from google.rpc.error_details_pb2 import RetryInfo
 from kafka import KafkaProducer
 from kafka.errors import InvalidRecordError
 
+from broker import eventually
 from cluster import Cluster, http_get, logged
 from random_avro import random_datum, random_schema
 from registry import avro, framed, send, start
@@ -137,7 +138,7 @@ def test_counting_admits_invalid_records_and_counts_each_once(running):
     values = [b"text", framed(schema), framed(schema, b"extra"), framed(999_999)]
     assert send(producer, "trial", values) == [None] * 4 and cluster.values("trial")[0] == values
     assert 'broker_schema_violations_total{topic="trial"} 3\n' in http_get(cluster.servers[0], "/metrics")[1]
-    assert len(logged(cluster.servers[0], "Accepted records that failed schema validation")) == 1
+    eventually(lambda: len(logged(cluster.servers[0], "Accepted records that failed schema validation")) == 1)
 
 
 def test_large_compressed_batches_are_validated_and_keep_their_order(running):

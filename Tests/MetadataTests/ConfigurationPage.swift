@@ -9,7 +9,8 @@ enum ConfigurationPage {
         (
             "network",
             [
-                "listener", "advertised.", "inter.broker.", "http.", "request.", "socket.", "max.", "queued.",
+                "listener", "advertised.", "inter.broker.", "http.", "schema.", "request.", "socket.", "max.",
+                "queued.",
                 "connections.", "fetch.", "num.network.",
             ]
         ),
