@@ -55,6 +55,7 @@ final class ConfigChanges {
             return nil
         }
         if kind == .broker, !key.name.text.isEmpty, !checkIsThisBroker(key) { return nil }
+        if kind == .broker, !checkCordonedDirectories(key, assignments) { return nil }
         if kind == .group, !checkDeadLetterAccess(key, assignments) { return nil }
         accepted.append((ConfigResource(kind, key.name.text), assignments.map(\.name)))
         return accepted.last?.resource
@@ -111,6 +112,25 @@ final class ConfigChanges {
             return false
         }
         return true
+    }
+
+    /// The controller only counts the entries, so a misspelled one could cordon the whole broker.
+    private func checkCordonedDirectories(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool
+    {
+        let property = "cordoned.log.dirs"
+        // A stored entry can still be removed.
+        let stored = ConfigDefinition.list(loop.image.config(.broker(loop.nodeID))[property] ?? "")
+        let known = (loop.broker.disks.map(\.disk.name) + stored + ["*"]).map(\.exact)
+        let entries = assignments.filter { $0.name == property }.flatMap {
+            ConfigDefinition.list($0.value ?? "")
+        }
+        guard !key.name.text.isEmpty, let unknown = entries.first(where: { !known.contains($0.exact) }) else {
+            return true
+        }
+        reject(
+            key, .invalidRequest,
+            "\(property) may only name entries of log.dirs, not '\(unknown.unicodeScalars.prefix(500))'.")
+        return false
     }
 
     private func checkIsThisBroker(_ key: Key) -> Bool {

@@ -29,6 +29,12 @@ package final class UpdateFeaturesHandler: AnyBrokerHandler {
                 Self.response(
                     to: request, MetadataError(.invalidUpdateVersion, reason), version: reply.version))
         }
+        if request.featureUpdates.contains(where: { $0.feature == "eligible.leader.replicas.version" }) {
+            let error = MetadataError(
+                .invalidUpdateVersion,
+                "Eligible leader replicas are always on, because safe elections depend on them.")
+            return reply.send(Self.response(to: request, error, version: reply.version))
+        }
         let updates = request.featureUpdates.map {
             FeatureUpdate(
                 name: $0.feature, level: $0.maxVersionLevel,

@@ -59,12 +59,18 @@ final class ConfigDescription {
         result.errorMessage = nil
         do throws(MetadataError) {
             let all = try describe(resource.type, resource.name)
-            result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? all
+            result.configs = resource.keys.map { keys in all.filter { keys.contains($0.name) } } ?? (resource.type == ConfigResource.Kind.broker.rawValue ? all.filter(Self.isListed) : all)
         } catch {
             result.errorCode = error.code.rawValue
             result.errorMessage = error.message.isEmpty ? nil : error.message
         }
         return result
+    }
+
+    /// Kafka's tools take a listed rate for an active throttle.
+    private static func isListed(_ config: Described) -> Bool {
+        config.configSource != ConfigSource.default.rawValue
+            || !config.name.hasSuffix(".replication.throttled.rate") && config.name != "replica.alter.log.dirs.io.max.bytes.per.second"
     }
 
     private func describe(_ type: Int8, _ name: String) throws(MetadataError) -> [Described] {

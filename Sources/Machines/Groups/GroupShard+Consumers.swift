@@ -49,7 +49,7 @@ extension GroupShard {
             try demand(request.rebalanceTimeoutMs != -1, "RebalanceTimeoutMs must be provided in first request.")
             try demand(request.topicPartitions?.isEmpty == true, "TopicPartitions must be empty when (re-)joining.")
             try demand(
-                request.subscribedTopicNames != nil || request.subscribedTopicRegex?.isEmpty == false,
+                request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil,
                 "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
         }
         if let assignor = request.serverAssignor, !desk.settings.consumer.assignors.contains(assignor) {
@@ -202,7 +202,10 @@ extension GroupShard {
                 (one.memberId, one.instanceId, one.rackId, one.memberEpoch) = (member.id, member.instanceID, member.rackID, member.epoch)
                 (one.clientId, one.clientHost) = (member.clientID, member.host)
                 (one.subscribedTopicNames, one.subscribedTopicRegex) = (member.topics.map(\.text), member.pattern?.text)
-                one.assignment = described(member.assigned.set)
+                // The member may still be reading what it has to give up.
+                var held = member.assigned.set
+                member.revoking.forEach { topic, partition, _ in held.insert(topic, partition) }
+                one.assignment = described(held)
                 one.targetAssignment = described(group.targets[member.id] ?? PartitionSet())
                 one.memberType = member.classic == nil ? 1 : 0
                 return one

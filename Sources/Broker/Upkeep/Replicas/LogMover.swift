@@ -64,6 +64,10 @@ package final class LogMover {
             let partition = loop.upkeep.partition(TopicIDPartition(topic: topic, partition: id.partition))
         else { return .replicaNotAvailable }
         if partition.offlineReason != nil, !isReplacing(partition) { return .kafkaStorageError }
+        // Naming its present directory cancels a move.
+        if directories[destination].isCordoned, directories.index(of: partition.disk) != destination {
+            return .invalidReplicaAssignment
+        }
         queued[partition.key] = nil
         if let current, current.partition === partition {
             if current.index == destination { return .none }

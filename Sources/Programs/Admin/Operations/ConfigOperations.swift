@@ -24,7 +24,16 @@ extension AdminConnection {
         (request.includeSynonyms, request.includeDocumentation) = (withSynonyms, withDocumentation)
         let results = try call(request, to: route).results
         for result in results { try ClientError.check(result.errorCode, result.errorMessage) }
-        return results.flatMap(\.configs)
+        let listed = results.flatMap(\.configs)
+        guard type == AdminRequests.brokerResource, !name.isEmpty else { return listed }
+        // A broker describes an unset throttle rate only on request.
+        let missing = [
+            "leader.replication.throttled.rate", "follower.replication.throttled.rate",
+            "replica.alter.log.dirs.io.max.bytes.per.second",
+        ].filter { rate in !listed.contains { $0.name == rate } }
+        if missing.isEmpty { return listed }
+        request.resources[0].configurationKeys = missing
+        return try (listed + call(request, to: route).results.flatMap(\.configs)).sorted { $0.name < $1.name }
     }
 
     /// A broker's own configuration is changed through that broker.
