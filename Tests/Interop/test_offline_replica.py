@@ -9,7 +9,7 @@ import pytest
 from broker import eventually, needletail
 from cluster import metric
 from stored_data import CLOSING_LOGS
-from wire import FETCH, Connection, fetch_body
+from wire import FETCH, Connection, batch, fetch_body
 
 
 @pytest.fixture(params=["at a start", "when a closed log opens"])
@@ -19,6 +19,8 @@ def cluster(request, new_cluster):
     cluster.create("t", [[1], [1]])
     for value in (b"kept", b"lost"):
         cluster.write("t", {0: [value], 1: [value]})
+    # The gauges lag, and may still show the logs as they were closed before the last write.
+    eventually(lambda: metric(server, "broker_log_bytes") == 4 * len(batch([b"kept"])), what="all four batches")
     eventually(lambda: metric(server, "broker_logs_closed") == 2, timeout=60, what="closed logs")
     assert "all with a leader" in cluster.tool("cluster", "status")
     assert cluster.tool("topic", "describe", "--unavailable") == ""
