@@ -14,7 +14,9 @@ def test_a_member_is_described_with_the_partitions_that_it_must_revoke(new_clust
 
     def heartbeat(member, epoch=0, **fields):
         first = {"rebalanceTimeoutMs": 60_000, "topicPartitions": []} if epoch == 0 else {}
-        return group.call("ConsumerGroupHeartbeat", 1, groupId=group.name, memberId=member, memberEpoch=epoch, **first, **fields)
+        return group.call(
+            "ConsumerGroupHeartbeat", 1, groupId=group.name, memberId=member, memberEpoch=epoch, **first, **fields
+        )
 
     def count(assignment):
         return sum(len(topic["partitions"]) for topic in assignment["topicPartitions"])

@@ -2,6 +2,8 @@ import HashTreeCollections
 import Loops
 import Messages
 import Metadata
+import Partitions
+import Ports
 import Requests
 import Upkeep
 import Vocabulary
