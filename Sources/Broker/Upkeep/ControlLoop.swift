@@ -50,7 +50,9 @@ package final class ControlLoop {
             services.controller.autoCreateTopics(
                 names.filter { !services.initialTopics.isPending($0) && $0 != reserved }, callback)
         case .command(let command, let callback):
-            services.controller.submit(command, deadline: loop.now.adding(milliseconds: 5000)) { [loop] in loop.post(callback.mail($0.result)) }
+            services.controller.submit(command, deadline: loop.now.adding(milliseconds: 5000)) { [loop] in
+                loop.post(callback.mail($0.result))
+            }
         case .isrProposed(let proposal): services.isr.add(proposal)
         case .segmentUnreadable(let disk, let file): services.scrubber.segmentUnreadable(file, on: disk)
         case .suspected(let partition, let offset): services.scrubber.suspect(partition, from: offset)

@@ -105,7 +105,8 @@ private final class LogRead: Work, @unchecked Sendable {
         (response.highWatermark, response.nextOffset, response.batches) = (
             bounds.highWatermark.value, next.value, batches
         )
-        (response.lastEpoch, response.removalGeneration) = (bounds.epoch(at: Offset(next.value - 1)).value, generation)
+        response.lastEpoch = bounds.epoch(at: Offset(next.value - 1)).value
+        response.removalGeneration = generation
         return response
     }
 }
