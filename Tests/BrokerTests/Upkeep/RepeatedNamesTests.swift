@@ -27,7 +27,8 @@ struct RepeatedNamesTests {
             .flatMap { $0 }
         let answer = try harness.ask(request)
         #expect(answer.results.map(\.resourceName) == ["1", "a", "b"])
-        #expect(answer.results.map(\.configs.count) == [ConfigCatalogue.broker.names.count, ConfigCatalogue.topic.names.count, 0])
+        // The three unset throttle rates are not listed.
+        #expect(answer.results.map(\.configs.count) == [ConfigCatalogue.broker.names.count - 3, ConfigCatalogue.topic.names.count, 0])
     }
 
     @Test func `keys of a resource that is named several times belong together`() throws {
