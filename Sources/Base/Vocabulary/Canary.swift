@@ -133,6 +133,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
     case forgetsRemoteAborts = 63
         /// The schema registry responds from its copy of the state without catching up.
         case readsStaleSchemas = 64
+        /// A member of a streams group gets a task that another member has not revoked.
+        case givesUnrevokedTask = 65
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

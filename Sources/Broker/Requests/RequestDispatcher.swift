@@ -146,10 +146,13 @@ package final class RequestDispatcher {
     }
 
     /// Sends a request of the broker's own to its handler in this broker. Neither the handler nor `completion`
-    /// runs before this returns.
+    /// runs before this returns, unless the request is for a client.
+    /// - Parameter client: a request on whose behalf this one is sent. Its principal is audited, charged to quotas
+    ///   and checked by the handler's `route`.
     /// - Parameter completion: receives nil if the response is too large.
     package func call<Request: RequestMessage>(
-        _ request: Request, completion: @escaping (Request.Response?) -> Void
+        _ request: Request, for client: RequestContext? = nil,
+        completion: @escaping (Request.Response?) -> Void
     ) {
         guard let endpoint = endpoint(of: Request.apiKey) else {
             invariantFailed("no handler for \(Request.self)")
@@ -160,7 +163,8 @@ package final class RequestDispatcher {
             completion($0.decoded(apiKey: apiKey, version: version))
         }
         let context = RequestContext(
-            apiKey: apiKey, version: version, correlationID: 0, clientID: nil, origin: .local,
+            apiKey: apiKey, version: version, correlationID: 0, clientID: client?.clientID,
+            origin: client?.origin ?? .local,
             receivedAt: loop.turn.now.instant, target: .caller(target))
         endpoint.post(request.encoded(version: version), context)
     }

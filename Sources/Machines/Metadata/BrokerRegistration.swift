@@ -34,12 +34,17 @@ package struct FeatureRange: Hashable, Sendable {
         FeatureRange(name: groupVersion, min: 0, max: 1),
         FeatureRange(name: MetadataVersion.feature, min: MetadataVersion.initial.rawValue, max: MetadataVersion.latest.rawValue),
         FeatureRange(name: shareVersion, min: 0, max: 1),
+        FeatureRange(name: streamsVersion, min: 0, max: 1),
         FeatureRange(name: transactionVersion, min: 0, max: 2),
     ]
     /// 1: there are groups whose partitions the broker shares out.
     package static let groupVersion = "group.version"
-    /// 1: share groups (KIP-932). Reaching `MetadataVersion.shareGroups` sets it.
+    /// 1: share groups (KIP-932).
     package static let shareVersion = "share.version"
+    /// 1: streams groups (KIP-1071).
+    package static let streamsVersion: String = "streams.version"
+    /// Reaching the metadata version sets the feature to 1, which is refused before.
+    static let gated: [(name: String, version: MetadataVersion)] = [(shareVersion, .shareGroups), (streamsVersion, .streamsGroups)]
     /// 2: each transaction has an epoch of its own, and clients leave adding partitions to the brokers (KIP-890).
     package static let transactionVersion = "transaction.version"
 }

@@ -13,12 +13,12 @@ extension ConfigCatalogue {
                 .int, "group.initial.rebalance.delay.ms", "3000",
                 "How long an empty classic group waits for more members before its first rebalance."),
             .init(.int, "group.max.size", "2147483647", .atLeast(1), "Maximum number of members in a classic group."),
-        ])
-        addLater([
             .init(
                 .list, "group.coordinator.rebalance.protocols", "classic,consumer,streams",
                 .listOf(["consumer", "classic", "share", "streams"]),
-                "Enabled group protocols. Needletail serves classic, consumer and share."),
+                "Omit streams to disable streams groups. Only feature levels disable the other protocols."),
+        ])
+        addLater([
             .init(.int, "group.coordinator.threads", "4", .atLeast(1), "Number of group coordinator threads."),
             .init(
                 .int, "group.coordinator.background.threads", "2", .atLeast(1),
@@ -112,12 +112,12 @@ extension ConfigCatalogue {
 
     @_optimize(none)
     private mutating func addStreamsGroups() {
-        addAssignments("streams")
-        addSessions("streams")
-        addLater([
+        addAssignments("streams", .now)
+        addSessions("streams", .now)
+        addLines(.now, [
             .init(
                 .int, "group.streams.initial.rebalance.delay.ms", "3000", .atLeast(0),
-                "How long a new streams group waits for more members."),
+                "How long an empty streams group waits for more members."),
             .init(
                 .int, "group.streams.max.size", "2147483647", .atLeast(1),
                 "Maximum number of members in a streams group."),

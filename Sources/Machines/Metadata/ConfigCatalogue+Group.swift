@@ -21,14 +21,23 @@ extension ConfigCatalogue {
             "consumer.assignment.interval.ms", .int, "1000", .now, .atLeast(0),
             does: "Minimum time between two computations of the group's assignment.")
         addGroup(
-            "streams.session.timeout.ms", .int, "45000", .later, .atLeast(1),
+            "streams.session.timeout.ms", .int, "45000", .now, .atLeast(1),
             does: "A member that sends no heartbeat for this long is removed from the group.")
         addGroup(
-            "streams.heartbeat.interval.ms", .int, "5000", .later, .atLeast(1),
-            does: "Interval between a member's heartbeats.")
+            "streams.heartbeat.interval.ms", .int, "5000", .now, .atLeast(1),
+            does: "Interval between a member's heartbeats. The broker shortens it as it does for consumer groups.")
         addGroup(
-            "streams.num.standby.replicas", .int, "0", .later, .atLeast(0),
-            does: "Number of standby replicas per task.")
+            "streams.num.standby.replicas", .int, "0", .now, .atLeast(0),
+            does: "Number of standby replicas per stateful task.")
+        addGroup(
+            "streams.initial.rebalance.delay.ms", .int, "3000", .now, .atLeast(0),
+            does: "How long an empty group waits for more members before it assigns tasks.")
+        addGroup(
+            "streams.assignment.interval.ms", .int, "1000", .now, .atLeast(0),
+            does: "Minimum time between two computations of the group's assignment.")
+        for kind in ["consumer", "streams"] {
+            addGroup("\(kind).assignor.offload.enable", .boolean, "true", does: "Compute assignments on a background thread.")
+        }
         addShareGroupConfigs()
     }
 

@@ -11,8 +11,8 @@ extension Controller {
             throw MetadataError(.invalidRequest, "The cluster is already formatted with cluster ID \(id).")
         }
         if clusterID.isEmpty { throw MetadataError(.invalidRequest, "The cluster ID must not be empty.") }
-        // The metadata version decides share.version.
-        let levels = features.filter { $0.name != FeatureRange.shareVersion }.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
+        let gated = FeatureRange.gated.map(\.name)
+        let levels = features.filter { !gated.contains($0.name) }.sorted { $0.name < $1.name }.flatMap { records(setting: $0.name, to: $0.level) }
         // Of all brokers from now on, whatever their configuration files say: see `checkInSyncMin`.
         let inSyncMin = MetadataRecord.configSet(
             .brokerDefault, name: "min.insync.replicas", value: configs.text("min.insync.replicas") ?? "1")
@@ -76,8 +76,8 @@ extension Controller {
         let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
         if current == level { return MetadataDecision(reply: .done) }
         if isMetadata, level < current { throw refuse("A finalized metadata.version cannot be downgraded.") }
-        if name == FeatureRange.shareVersion, level > 0, image.metadataVersion < .shareGroups {
-            throw refuse("It needs metadata.version \(MetadataVersion.shareGroups.rawValue). Run: needletail cluster upgrade --finalize")
+        for gate in FeatureRange.gated where gate.name == name && level > 0 && image.metadataVersion < gate.version {
+            throw refuse("It needs metadata.version \(gate.version.rawValue). Run: needletail cluster upgrade --finalize")
         }
         for broker in image.nodesByID where level > 0 {
             let role = image.controllers[broker.id] == nil ? "Broker" : "Controller"
@@ -98,8 +98,8 @@ extension Controller {
     private func records(setting name: String, to level: Int16) -> [MetadataRecord] {
         var records = [MetadataRecord.featureSet(name: name, level: level)]
         guard name == MetadataVersion.feature else { return records }
-        if image.metadataVersion < .shareGroups, level >= MetadataVersion.shareGroups.rawValue {
-            records.append(.featureSet(name: FeatureRange.shareVersion, level: 1))
+        for gate in FeatureRange.gated where image.metadataVersion < gate.version && level >= gate.version.rawValue {
+            records.append(.featureSet(name: gate.name, level: 1))
         }
         guard image.history == nil else { return records }
         if level == MetadataVersion.initial.rawValue { return [] }

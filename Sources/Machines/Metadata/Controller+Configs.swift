@@ -163,7 +163,9 @@ extension Controller {
         for name in changed { try ConfigDefinition.checkSize(of: values[name]) }
         try check(values, changed: changed, of: resource)
         if resource.kind == .group {
-            try ShareConfig.check(changed.compactMap { name in values[name].map { (name, $0) } }, effective(draft.image))
+            let set = changed.compactMap { name in values[name].map { (name: name, value: $0) } }
+            try ShareConfig.check(set, effective(draft.image))
+            try StreamsConfig.check(set, effective(draft.image))
         }
         if resource.kind == .topic { try MirrorConfig.checkChange(from: old, to: values) }
         if resource.kind == .topic { try ShareConfig.checkTopic(names: changed, in: draft.image) }

@@ -24,9 +24,13 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case tieredStorage = 9
     /// The schema registry, and the topic configs for validation.
     case schemaRegistry = 10
+    /// Streams groups, and subscriptions to client metrics.
+    case streamsGroups = 11
 
-    package static let latest: MetadataVersion = .schemaRegistry
+    package static let latest: MetadataVersion = .streamsGroups
     package static let feature: String = "metadata.version"
+
+    package static let clientTelemetry: MetadataVersion = .streamsGroups
 
     /// Followers may ask their leaders to stream.
     package static let streamedReplication: MetadataVersion = .znodeImport

@@ -294,8 +294,8 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .writeShareGroupState: 0...1
             case .deleteShareGroupState: 0...0
             case .readShareGroupStateSummary: 0...1
-            case .streamsGroupHeartbeat: 0...1
-            case .streamsGroupDescribe: 0...1
+            case .streamsGroupHeartbeat: 0...0
+            case .streamsGroupDescribe: 0...0
             case .describeShareGroupOffsets: 0...1
             case .alterShareGroupOffsets: 0...0
             case .deleteShareGroupOffsets: 0...0

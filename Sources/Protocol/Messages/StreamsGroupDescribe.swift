@@ -12,6 +12,7 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
     package var groupIds: [String] = []
     package var includeAuthorizedOperations: Bool = false
     package var includeTopologyDescription: Bool = false  // 1+
+    package var includeRebalances: Bool = false
 
     package init() {}
 
@@ -22,7 +23,16 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
         if version >= 1 {
             self.includeTopologyDescription = try readBool(frame, &at, "StreamsGroupDescribeRequest.includeTopologyDescription")
         }
-        try skipTags(frame, &at, "StreamsGroupDescribeRequest")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "StreamsGroupDescribeRequest")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "StreamsGroupDescribeRequest") {
+            switch tag.number {
+            case 9000:
+                self.includeRebalances = try readBool(frame, &at, "StreamsGroupDescribeRequest.includeRebalances")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "StreamsGroupDescribeRequest")
+        }
     }
 
     @_optimize(none)
@@ -32,6 +42,9 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
         size += stringsSize(self.groupIds, flexible: true)
         if version >= 1 {
             size += 1
+        }
+        if self.includeRebalances {
+            size += taggedFieldSize(9000, byteCount: 1)
         }
         return size
     }
@@ -43,7 +56,13 @@ package struct StreamsGroupDescribeRequest: RequestMessage {
         if version >= 1 {
             writeBool(self.includeTopologyDescription, out, &at)
         }
-        writeUVarint(0, out, &at)
+        var tags: UInt32 = 0
+        if self.includeRebalances { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if self.includeRebalances {
+            writeTag(9000, byteCount: 1, out, &at)
+            writeBool(self.includeRebalances, out, &at)
+        }
     }
 }
 
@@ -131,6 +150,8 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
         package var topologyDescription: TopologyDescription? = nil  // 1+
         package var topologyDescriptionStatus: Int8 = 0  // 1+
         package var assignorName: String? = nil  // 1+
+        package var rebalances: [Rebalance] = []
+        package var problem: String = ""
 
         package init() {}
 
@@ -150,7 +171,18 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
                 self.topologyDescriptionStatus = try readInt8(frame, &at, "StreamsGroupDescribeResponse.groups.topologyDescriptionStatus")
                 self.assignorName = try readNullableString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.assignorName")
             }
-            try skipTags(frame, &at, "StreamsGroupDescribeResponse.groups")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "StreamsGroupDescribeResponse.groups")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "StreamsGroupDescribeResponse.groups") {
+                switch tag.number {
+                case 9000:
+                    self.rebalances = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 14, "StreamsGroupDescribeResponse.groups.rebalances")
+                case 9001:
+                    self.problem = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.problem")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "StreamsGroupDescribeResponse.groups")
+            }
         }
 
         @_optimize(none)
@@ -167,6 +199,12 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
                 size += 1
                 size += nullableStructSize(self.topologyDescription, version: version)
                 size += nullableStringSize(self.assignorName, flexible: true)
+            }
+            if !self.rebalances.isEmpty {
+                size += taggedFieldSize(9000, byteCount: arraySize(self.rebalances, version: version, flexible: true))
+            }
+            if !self.problem.isEmpty {
+                size += taggedFieldSize(9001, byteCount: stringSize(self.problem, flexible: true))
             }
             return size
         }
@@ -187,7 +225,18 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
                 writeInt8(self.topologyDescriptionStatus, out, &at)
                 writeNullableString(self.assignorName, out, &at, flexible: true)
             }
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if !self.rebalances.isEmpty { tags += 1 }
+            if !self.problem.isEmpty { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if !self.rebalances.isEmpty {
+                writeTag(9000, byteCount: arraySize(self.rebalances, version: version, flexible: true), out, &at)
+                writeArray(self.rebalances, out, &at, version: version, flexible: true)
+            }
+            if !self.problem.isEmpty {
+                writeTag(9001, byteCount: stringSize(self.problem, flexible: true), out, &at)
+                writeString(self.problem, out, &at, flexible: true)
+            }
         }
     }
 
@@ -322,6 +371,37 @@ package struct StreamsGroupDescribeResponse: ResponseMessage {
             self.assignment.write(out, &at, version: version)
             self.targetAssignment.write(out, &at, version: version)
             writeBool(self.isClassic, out, &at)
+            writeUVarint(0, out, &at)
+        }
+    }
+
+    package struct Rebalance: Message {
+        package var epoch: Int32 = 0
+        package var time: Int64 = 0
+        package var cause: String = ""
+
+        package init() {}
+
+        @_optimize(none)
+        package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
+            self.epoch = try readInt32(frame, &at, "StreamsGroupDescribeResponse.groups.rebalances.epoch")
+            self.time = try readInt64(frame, &at, "StreamsGroupDescribeResponse.groups.rebalances.time")
+            self.cause = try readString(frame, &at, flexible: true, "StreamsGroupDescribeResponse.groups.rebalances.cause")
+            try skipTags(frame, &at, "StreamsGroupDescribeResponse.groups.rebalances")
+        }
+
+        @_optimize(none)
+        package func size(version: Int16) -> Int {
+            var size: Int = 13
+            size += stringSize(self.cause, flexible: true)
+            return size
+        }
+
+        @_optimize(none)
+        package func write(_ out: UnsafeMutableRawBufferPointer, _ at: inout Int, version: Int16) {
+            writeInt32(self.epoch, out, &at)
+            writeInt64(self.time, out, &at)
+            writeString(self.cause, out, &at, flexible: true)
             writeUVarint(0, out, &at)
         }
     }
