@@ -70,6 +70,8 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
             // The address is stored with each group member.
             address = String(request.forwardedAddress.unicodeScalars.prefix(64))
         }
+        connection.usage.softwareName = String(request.clientSoftwareName.prefix(128))
+        connection.usage.softwareVersion = String(request.clientSoftwareVersion.prefix(128))
         connection.client.origin = RequestOrigin(
             kind: isPeer ? .peer : .client, principal: principal, listener: current.listener,
             address: address, connection: current.connection,

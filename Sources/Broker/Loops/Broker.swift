@@ -24,6 +24,7 @@ package final class Broker: Sendable {
     package let clock: ClusterClock
     package let admin = AdminDesk()
     package let schemaSlot = SharedSlot()
+    package let telemetrySlot: SharedSlot = SharedSlot()
     package let earlyCopies = EarlyCopies()
     package let throttles = ReplicationThrottles()
     package var remote: RemoteStorage { metrics.remote }

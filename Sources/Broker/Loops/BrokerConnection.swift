@@ -20,6 +20,7 @@ package final class BrokerConnection {
     /// A Kafka client of a controller listener, which serves only admin APIs.
     package var isOnControllerListener: Bool = false
     package let output = OutputQueue()
+    package var usage: ConnectionUsage = ConnectionUsage()
     package var hostIndex = -1
     /// It is not closed however long nothing moves on it: a connection of the quorum's, or one whose session has a timeout
     /// of its own.

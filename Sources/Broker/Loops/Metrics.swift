@@ -41,7 +41,7 @@ package struct LoopCounters: Sendable {
     package var forwardingErrors: UInt64 = 0
     package var shares = ShareCounters()
     /// By `index(ofAPI:)`.
-    package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 104)
+    package var requests: [RequestCounter] = Array(repeating: RequestCounter(), count: 105)
 
     package struct RequestCounter: Sendable {
         package var count: UInt64 = 0

@@ -103,6 +103,8 @@ package final class RequestDispatcher {
             if version >= endpoint.flexibleFrom { try skipTags(frame.bytes, &at) }
         }
         let sequence = connection.takeSequence()
+        connection.usage.requests &+= 1
+        connection.usage.requestBytes &+= 4 + frame.count
         let context = RequestContext(
             apiKey: apiKey, version: version, correlationID: correlationID, clientID: clientID,
             origin: client.origin, receivedAt: loop.turn.now.instant,

@@ -109,6 +109,8 @@ package struct Router {
         return all
     }
 
+    package var allLoops: [Destination] { (0..<loop.loopCount).map { destination(LoopID($0)) } }
+
     private func destination(_ id: LoopID) -> Destination { id == loop.id ? .here : .loop(id.index) }
 
     private func partitionCount(of kind: CoordinatorKind) -> Int32? {

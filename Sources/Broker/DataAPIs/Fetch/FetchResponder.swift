@@ -67,6 +67,8 @@ final class FetchResponder {
         if throttleMs > 0 { writer.patchInt32(throttleMs, at: flexible ? 9 : 8) }
         let buffered = enqueue(
             records, recordBytes: recordBytes, in: wait.connection.queue(for: wait.sequence))
+        // `complete` counts only the buffered bytes.
+        wait.connection.usage.responseBytes &+= writer.count + recordBytes - buffered
         connections.complete(wait.context, wait.sequence, on: wait.connection, bytes: buffered, errors)
     }
 

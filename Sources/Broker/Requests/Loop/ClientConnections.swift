@@ -22,6 +22,8 @@ package final class ClientConnections {
 
     var loopID: LoopID { loop.id }
     package var count: Int { connections.count }
+    /// In no particular order.
+    package var all: [BrokerConnection] { Array(connections.values) }
 
     /// Nil if the connection is closed or belongs to another loop.
     package subscript(id: ConnectionID?) -> BrokerConnection? {
@@ -59,12 +61,14 @@ package final class ClientConnections {
     /// Gives up an idle connection that moves to another loop.
     package func release(_ connection: BrokerConnection) -> RequestOrigin {
         connections[connection.id] = nil
+        connection.usage.clientIDBeforeMove = connection.clientID
         return connection.client.origin
     }
 
     private func add(listener: String, address: String) -> BrokerConnection {
         let connection = loop.makeConnection(listener: listener, address: address, isOutbound: false)
         connection.outputMax = Self.outputBytesMax
+        connection.usage.openedAt = loop.now
         connections[connection.id] = connection
         return connection
     }
@@ -74,6 +78,7 @@ package final class ClientConnections {
         loop.counters.connectionsClosed += 1
         connection.client.delayedRequest.take()?.connectionClosed()
         connection.client.shareSessions.take()?.connectionClosed()
+        connection.client.telemetry.take()?.connectionClosed()
         loop.work.drop(of: connection)
     }
 
@@ -104,6 +109,8 @@ package final class ClientConnections {
         connection.replyWritten(sequence)
         loop.turn.markDirty(connection)
         count(context, errors)
+        connection.usage.responseBytes &+= bytes
+        if !errors.entries.isEmpty { connection.usage.add(errors, of: context) }
         for backlogged in unread.note(bytes, among: connections.values) {
             backlogged.output.discard()
             reject(

@@ -21,6 +21,8 @@ package final class ClientState {
     package var delayedRequest: (any DelayedRequest)?
     /// A connection that has any stays on its loop.
     package var shareSessions: (any ConnectionResource)? { didSet { affinity.pin() } }
+    /// Only for a client that matches a telemetry subscription.
+    package var telemetry: (any ConnectionResource)? { didSet { affinity.pin() } }
     /// Saves a lookup, because a producer usually stays with its topic.
     package var lastProduced: Topic?
     package var hasForwardedWithoutAcks: Bool = false
@@ -64,4 +66,7 @@ package final class ClientState {
 
 extension BrokerConnection {
     package var client: ClientState { unsafeDowncast(companion!, to: ClientState.self) }
+
+    /// That of the last request.
+    package var clientID: String { requestCount == 0 ? usage.clientIDBeforeMove : client.lastClientID }
 }

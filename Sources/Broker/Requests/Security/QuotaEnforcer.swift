@@ -159,7 +159,9 @@ package final class QuotaEnforcer {
         let until = loop.now.adding(milliseconds: Int64(milliseconds))
         guard milliseconds > 0, connection.throttledUntil.map({ $0 < until }) ?? true else { return }
         let isScheduled = connection.throttledUntil != nil
-        connection.client.throttledNanoseconds += until - (connection.throttledUntil ?? loop.now)
+        let added = until - (connection.throttledUntil ?? loop.now)
+        connection.client.throttledNanoseconds += added
+        connection.usage.throttledNanoseconds &+= added
         connection.throttledUntil = until
         if !isScheduled { scheduleResume(connection, at: until) }
     }

@@ -284,10 +284,11 @@ final class LoopThread<Logic: LoopLogic> {
         broker.hostIndex = -1
         connections.remove(connection)
         watched.remove(socket: connection.descriptor)
+        let origin = logic.release(broker)
         let moved = MovedConnection(
-            descriptor: connection.descriptor, origin: logic.release(broker), peer: broker.peer,
+            descriptor: connection.descriptor, origin: origin, peer: broker.peer,
             peerPort: broker.peerPort, limits: connection.limits, memory: connection.memory,
-            transport: broker.transport, tls: connection.tls.take())
+            transport: broker.transport, usage: broker.usage, tls: connection.tls.take())
         context.mailboxes[target.index].post(.moved(moved))
     }
 
@@ -295,6 +296,7 @@ final class LoopThread<Logic: LoopLogic> {
         let broker = logic.adopt(moved.origin, peer: moved.peer, now: now)
         broker.peerPort = moved.peerPort
         broker.transport = moved.transport
+        broker.usage = moved.usage
         let connection = insert(moved.descriptor, broker, limits: moved.limits, memory: moved.memory)
         connection.tls = moved.tls
         connection.isNew = false

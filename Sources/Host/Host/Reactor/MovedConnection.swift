@@ -10,6 +10,7 @@ struct MovedConnection: Sendable {
     let limits: ConnectionLimits?
     let memory: RequestMemory?
     let transport: TransportSecurity
+    let usage: ConnectionUsage
     /// The sending loop keeps no reference to it.
     nonisolated(unsafe) let tls: TLSSession?
 }
