@@ -54,7 +54,7 @@ struct Module {
 let handling = ["Vocabulary", "Metadata", "Wire", "Messages", "Partitions", "Loops", "Requests"]
 let coordinating = ["Coordinators", "Records", "CommitLog", "Replication", "CoordinatorRuntime"]
 /// These do not depend on each other, so they compile in parallel.
-let apis = ["DataAPIs", "GroupAPIs", "ShareAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs"]
+let apis = ["DataAPIs", "GroupAPIs", "ShareAPIs", "TransactionAPIs", "ClusterAPIs", "AdminAPIs", "SecurityAPIs", "ClientAPIs"]
 
 /// What every module with commands uses.
 let commanding = ["Vocabulary", "JSONValues", "Wire", "Messages", "Records", "Metadata", "Client", "TLS", "Server", "Admin", "ClientRuntime"]
@@ -104,6 +104,8 @@ let modules: [Module] = [
     Module(layer: .machines, name: "SchemaModel"),
     Module(layer: .machines, name: "AvroSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel"]),
     Module(layer: .machines, name: "JSONSchemas", optimization: .size, uses: ["Vocabulary", "SchemaModel", "CJansson", "CRegex"]),
+    Module(layer: .machines, name: "Telemetry", optimization: .size, uses: ["Vocabulary", "JSONValues", "Messages", "Records", "Metadata", "Coordinators", "ProtobufSchemas"],
+         packages: ["HashTreeCollections"]),
 
     Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
 
@@ -132,8 +134,9 @@ let modules: [Module] = [
     Module(layer: .broker, name: "ShareAPIs", optimization: .size, uses: handling + coordinating + ["RemoteLog", "Ports", "Client", "Shares"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "TransactionAPIs", optimization: .size, uses: handling + coordinating + ["Transactions"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "ClusterAPIs", optimization: .size, uses: handling + ["Ports"], packages: ["HashTreeCollections"]),
-    Module(layer: .broker, name: "AdminAPIs", optimization: .off, uses: handling + ["Consensus", "Quorum", "Upkeep"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "AdminAPIs", optimization: .off, uses: handling + ["Consensus", "Quorum", "Upkeep", "Telemetry"], packages: ["HashTreeCollections"]),
     Module(layer: .broker, name: "SecurityAPIs", optimization: .off, uses: handling + ["Cryptography", "Authentication", "Upkeep"], packages: ["HashTreeCollections"]),
+    Module(layer: .broker, name: "ClientAPIs", optimization: .off, uses: handling + ["Records", "Telemetry"]),
     Module(layer: .broker, name: "Broker", optimization: .size,
          uses: handling + apis + ["Consensus", "Coordination", "Groups", "Shares", "Transactions", "Ports", "Journal", "CommitLog", "Quorum", "Znodes", "Upkeep", "Replication", "CoordinatorRuntime", "SchemaAPIs"]),
 
@@ -142,11 +145,11 @@ let modules: [Module] = [
     Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "CCrypto", "CSSL"]),
     Module(layer: .host, name: "HTTPClients", optimization: .size, uses: ["Vocabulary", "Platform", "TLS"]),
     Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS"]),
-    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker"],
+    Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker", "Telemetry"],
          packages: ["Logging"]),
     Module(layer: .host, name: "HTTPServing", uses: ["Vocabulary", "CEvent", "Platform", "TLS", "Host"]),
     Module(layer: .host, name: "Server", optimization: .off,
-         uses: ["ObjectStores", "Vocabulary", "CLinux", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host", "JSONValues", "HTTPClients", "HTTPServing"],
+         uses: ["ObjectStores", "Vocabulary", "CLinux", "CSSL", "TLS", "Cryptography", "Authentication", "Ports", "CommitLog", "Metadata", "Partitions", "Loops", "Quorum", "Broker", "Platform", "Host", "JSONValues", "HTTPClients", "HTTPServing", "ClientAPIs", "Telemetry"],
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
@@ -170,7 +173,7 @@ let modules: [Module] = [
     Module(layer: .programs, name: "CSearch", kind: .c),
     Module(layer: .programs, name: "WebConsole", optimization: .size,
          uses: ["Vocabulary", "CLinux", "CVersion", "JSONValues", "HTTPServing", "CAssets", "CSearch", "Cryptography", "Wire", "Messages", "Records", "Coordination", "Metadata",
-                "Client", "Partitions", "Loops", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "Authentication", "ClientRuntime", "SchemaAPIs", "SchemaRegistry", "SchemaClient", "SchemaModel", "Schemas"],
+                "Client", "Partitions", "Loops", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "Authentication", "ClientRuntime", "SchemaAPIs", "SchemaRegistry", "SchemaClient", "SchemaModel", "Schemas", "Telemetry"],
          packages: ["HashTreeCollections"]),
     Module(layer: .programs, name: "CommandSupport", optimization: .off, uses: commanding + ["ZooKeeper", "Authentication", "Cryptography", "SecurityAdmin"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "MirrorTool", optimization: .off, uses: commanding + ["CommandSupport", "MirrorCopy", "Coordinators", "HTTPServing", "Host", "Platform", "SecurityAdmin"], packages: ["ArgumentParser"]),
@@ -179,7 +182,7 @@ let modules: [Module] = [
     Module(layer: .programs, name: "SchemaTool", optimization: .off, uses: commanding + ["CommandSupport", "SchemaClient", "SchemaModel", "Schemas"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "needletail", kind: .program, optimization: .off,
          uses: ["Vocabulary", "CLinux", "CVersion", "CJansson", "CAssets", "Wire", "Messages", "Records", "ZooKeeper", "Ports", "CommitLog", "Client",
-                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication", "JSONValues", "HTTPClients", "HTTPServing", "CommandSupport", "MirrorTool", "BenchTool", "QueueTool", "SchemaTool"],
+                "Metadata", "Coordinators", "Loops", "Quorum", "Broker", "Platform", "Host", "Server", "Admin", "SecurityAdmin", "PlacementAdmin", "ClientRuntime", "Coordination", "ZnodeArchive", "WebConsole", "TLS", "Cryptography", "Authentication", "JSONValues", "HTTPClients", "HTTPServing", "CommandSupport", "MirrorTool", "BenchTool", "QueueTool", "SchemaTool", "Telemetry"],
          packages: ["ArgumentParser", "Logging"]),
     Module(layer: .programs, name: "SchemaGenerator", optimization: .off),
     Module(layer: .programs, name: "schemagen", kind: .program, optimization: .off, uses: ["SchemaGenerator"]),
@@ -209,6 +212,7 @@ let tests: [(name: String, uses: [String])] = [
     ("GroupsTests", ["Groups", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("SharesTests", ["Shares", "Coordinators", "Metadata", "Messages", "Wire", "Vocabulary"]),
     ("ProtobufSchemasTests", ["ProtobufSchemas", "SchemaModel", "Vocabulary"]),
+    ("TelemetryTests", ["Telemetry", "ProtobufSchemas", "Messages", "Vocabulary"]),
     ("WireTests", ["Wire", "Messages", "UnusedMessages", "Vocabulary"]),
     ("GoldenTests", ["Messages", "UnusedMessages", "Wire", "Records", "Vocabulary", "CChecksums"]),
     ("SchemaGeneratorTests", ["SchemaGenerator"]),

@@ -35,7 +35,7 @@ from share_workers import DELIVER_AT, drain, now_ms, poll, settle, share_consume
 ASSETS = ROOT / "Sources/Programs/CAssets/console"
 MARKUP = "<img src=x onerror=alert(1)><b>\"'&amp;"
 HOUR_AGO = int(time.time() - 3600) * 1000
-SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "reassignments", "znodes"]
+SECTIONS = ["topics", "groups", "queues", "transactions", "brokers", "clients", "reassignments", "znodes"]
 SECTIONS += ["schemas", "users", "acls", "quotas"]
 # The lowest contrast ratio of any text on the page, by WCAG's formula.
 LOWEST_CONTRAST = """() => {
@@ -515,6 +515,13 @@ def test_the_znode_tree_agrees_with_a_client(console, cluster):
         expect(console.figure("Ephemeral owner")).to_contain_text(f"{zookeeper.client_id[0] % 2**64:x}")
         console.follow("app")
         console.expect_rows("Children", ["Child", "Size"], [(f"{MARKUP} Ephemeral", f"{len(MARKUP)} B")])
+
+
+def test_a_connected_client_is_listed(console, cluster):
+    producer = Producer(cluster.client_config({"client.id": MARKUP}))
+    producer.list_topics(timeout=10)
+    console.open("clients")
+    console.expect_row("Clients", {"Client id": MARKUP, "Principal": "User:ANONYMOUS 127.0.0.1"})
 
 
 def test_quotas_are_listed_and_acls_say_that_they_are_not_enforced(console, cluster):

@@ -156,7 +156,7 @@ def test_acls_and_the_audit_log_apply_across_brokers(cluster):
     assert [client["principal"] for client in clients] == ["User:alice"]
     for path in ["topics/secret", "topics/secret/records", "topics/secret/tail", "topics/open/configs", "cluster"]:
         assert alice.send("GET", path).status == 403, path
-    for path in ["traffic", "topics/open/clients", "znodes", "users", "acls", "quotas", "reassignments"]:
+    for path in ["traffic", "clients", "topics/open/clients", "znodes", "users", "acls", "quotas", "reassignments"]:
         assert alice.send("GET", path).status == 403, path
     assert alice.send("POST", "topics/secret/records", RECORD).status == 403
     assert alice.send("DELETE", "topics/open").status == 403

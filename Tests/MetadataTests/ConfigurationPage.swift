@@ -10,7 +10,7 @@ enum ConfigurationPage {
             "network",
             [
                 "listener", "advertised.", "inter.broker.", "http.", "schema.", "request.", "socket.", "max.",
-                "queued.",
+                "queued.", "telemetry.",
                 "connections.", "fetch.", "num.network.",
             ]
         ),
@@ -45,7 +45,7 @@ enum ConfigurationPage {
         }
         sections.append(("topic", table(effective(in: .topic), isBroker: false)))
         sections.append(("group", table(effective(in: .group), isBroker: false)))
-        let catalogues: [ConfigCatalogue] = [.broker, .topic, .group, .clientMetrics]
+        let catalogues: [ConfigCatalogue] = [.broker, .topic, .group]
         sections.append(("without-effect", catalogues.map(namesWithoutEffect).joined(separator: "\n\n")))
         return sections
     }

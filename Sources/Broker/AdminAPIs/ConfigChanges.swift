@@ -5,6 +5,7 @@ import Metadata
 import Partitions
 import Ports
 import Requests
+import Telemetry
 import Upkeep
 import Vocabulary
 
@@ -59,6 +60,7 @@ final class ConfigChanges {
         if kind == .broker, !key.name.text.isEmpty, !checkIsThisBroker(key) { return nil }
         if kind == .broker, !checkCordonedDirectories(key, assignments) { return nil }
         if kind == .group, !checkDeadLetterAccess(key, assignments) { return nil }
+        if kind == .clientMetrics, !checkClientPatterns(key, assignments) { return nil }
         accepted.append((ConfigResource(kind, key.name.text), assignments.map(\.name)))
         return accepted.last?.resource
     }
@@ -100,6 +102,15 @@ final class ConfigChanges {
         loop.log(
             .warning, "Stored configuration changes that have no effect on the running broker.",
             [("configs", inert.sorted().joined(separator: ","))])
+    }
+
+    /// The controller has no regular expressions.
+    private func checkClientPatterns(_ key: Key, _ assignments: [(name: String, value: String?)]) -> Bool {
+        guard let match = assignments.first(where: { $0.name == "match" })?.value,
+            let problem = Subscriptions.problem(inMatch: match)
+        else { return true }
+        reject(key, .invalidConfig, "Invalid regular expression in match: \(problem)")
+        return false
     }
 
     /// The broker writes dead letters with its own authority, so choosing their topic needs WRITE on it.

@@ -1,4 +1,5 @@
 import AdminAPIs
+import ClientAPIs
 import ClusterAPIs
 import DataAPIs
 import GroupAPIs
@@ -41,6 +42,10 @@ package enum APITable {
             .data { DescribeConfigsHandler(loop: $0.loop) },
             .data { DescribeTopicPartitionsHandler(loop: $0.loop) },
             .data { ListConfigResourcesHandler(loop: $0.loop) },
+
+            .data { GetTelemetrySubscriptionsHandler(loop: $0.loop, sessions: $0.telemetry) },
+            .data { PushTelemetryHandler(loop: $0.loop, sessions: $0.telemetry) },
+            .data { ListClientsHandler(loop: $0.loop, connections: $0.connections) },
 
             .data { JoinGroupHandler(groups: $0.groups) },
             .data { SyncGroupHandler(groups: $0.groups) },

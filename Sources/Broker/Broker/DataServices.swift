@@ -1,3 +1,4 @@
+import ClientAPIs
 import CoordinatorRuntime
 import GroupAPIs
 import Loops
@@ -26,6 +27,7 @@ final class DataServices {
     let sharePartitions: SharePartitions
     let shareRequests: ShareRequests
     let schemas: SchemaService?
+    let telemetry: TelemetrySessions
 
     @_optimize(none)
     init(loop: LoopEnvironment, seed: UInt64) {
@@ -48,6 +50,7 @@ final class DataServices {
         shareRequests = ShareRequests(
             loop: loop, connections: connections, peers: peers, partitions: sharePartitions)
         schemas = SchemaService(loop: loop, writer: writer, peers: peers, dispatcher: dispatcher)
+        telemetry = TelemetrySessions(loop: loop, connections: connections)
         APITable.register(in: self)
     }
 }

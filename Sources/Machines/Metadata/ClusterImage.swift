@@ -36,6 +36,8 @@ package struct ClusterImage: Sendable, Equatable {
     package private(set) var demotions: [BrokerID: Demotion] = [:]
     package private(set) var configs = TreeDictionary<ConfigResource, TreeDictionary<String, String>>()
     private var configSpellings = ConfigSpellings()
+    /// The keys of `configs` that are client metrics subscriptions.
+    package private(set) var telemetrySubscriptions: Set<ConfigResource> = []
     package private(set) var features: [String: Int16] = [:]
     package private(set) var nextProducerID: Int64 = 0
     package private(set) var nextBrokerEpoch: Int64 = 1
@@ -63,7 +65,7 @@ package struct ClusterImage: Sendable, Equatable {
             a.nextProducerID == b.nextProducerID, a.nextBrokerEpoch == b.nextBrokerEpoch, a.history == b.history,
             a.storageEpochs == b.storageEpochs, a.acls == b.acls, a.clientQuotas == b.clientQuotas,
             a.credentials == b.credentials, a.controllers == b.controllers, a.demotions == b.demotions,
-            a.remote == b.remote, a.lastOffset == b.lastOffset
+            a.remote == b.remote, a.telemetrySubscriptions == b.telemetrySubscriptions, a.lastOffset == b.lastOffset
         else { return false }
         return true
     }
@@ -165,12 +167,14 @@ package struct ClusterImage: Sendable, Equatable {
             var values = config(resource)
             values[name] = value
             configs[configSpellings.resolve(resource)] = values
+            if resource.kind == .clientMetrics { telemetrySubscriptions.insert(configSpellings.resolve(resource)) }
         case .configRemoved(let resource, let name):
             let resource = configSpellings.resolve(resource)
             guard var values = configs[resource] else { return }
             values[name] = nil
             configs[resource] = values.isEmpty ? nil : values
             if values.isEmpty { configSpellings.remove(resource) }
+            if values.isEmpty { telemetrySubscriptions.remove(resource) }
         case .producerIDsAllocated(_, _, let next):
             invariant(next >= nextProducerID, "producer ids went back: \(nextProducerID) -> \(next)")
             nextProducerID = next

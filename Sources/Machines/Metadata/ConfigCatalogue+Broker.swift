@@ -116,6 +116,12 @@ extension ConfigCatalogue {
             "socket.request.max.bytes", .int, "104857600", .atLeast(1), .high,
             does: "Maximum request size. A larger request closes its connection.")
         add(
+            "telemetry.max.bytes", .int, "1048576", .atLeast(1),
+            does: "Maximum size of a client's telemetry push, both compressed and decompressed.")
+        add(
+            "telemetry.max.series", .int, "50000", .atLeast(0),
+            does: "Maximum number of series that this broker exports from clients' telemetry.")
+        add(
             "socket.send.buffer.bytes", .int, "-1", .atLeast(-1), .high,
             does: "SO_SNDBUF of connections. -1 lets the kernel tune it.")
         add(
@@ -191,7 +197,6 @@ extension ConfigCatalogue {
             .init(
                 .int, "kafka.metrics.polling.interval.secs", "10", .atLeast(1),
                 "Polling interval of kafka.metrics.reporters."),
-            .init(.int, "telemetry.max.bytes", "1048576", .atLeast(1), "Maximum size of a client's telemetry push."),
             .init(.int, "controller.socket.timeout.ms", "30000", "Socket timeout between brokers and the controller."),
             .init(.long, "socket.connection.setup.timeout.ms", "10000", "Initial timeout for connecting to another broker."),
             .init(

@@ -1,13 +1,14 @@
-// Which clients shall send which of their metrics (KIP-714). Kept for the time when somebody takes them in.
+// The configs of a client metrics subscription (KIP-714).
 extension ConfigCatalogue {
     @_optimize(none)
     mutating func addClientMetrics() {
-        addLater(
+        addLines(
+            .now, reach: .clusterWide,
             [
                 .init(.int, "interval.ms", "300000", "Interval between a client's metric pushes, from 100 to 3600000."),
                 .init(.list, "metrics", "", "Prefixes of the metric names to collect, or * for all."),
                 .init(.list, "match", "", "Clients to collect from, as a list of attribute=regex. Empty matches all."),
-            ], reach: .clusterWide)
+            ])
     }
 
     /// What `match` can ask of a client.

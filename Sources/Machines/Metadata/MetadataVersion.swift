@@ -24,7 +24,7 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case tieredStorage = 9
     /// The schema registry, and the topic configs for validation.
     case schemaRegistry = 10
-    /// Streams groups, and subscriptions to client metrics.
+    /// Streams groups, and the forwarding of ListClients.
     case streamsGroups = 11
 
     package static let latest: MetadataVersion = .streamsGroups

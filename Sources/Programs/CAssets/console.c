@@ -58,6 +58,9 @@ static const unsigned char main_js[] = {
 static const unsigned char pages_brokers_js[] = {
 #embed "console/pages/brokers.js"
 };
+static const unsigned char pages_clients_js[] = {
+#embed "console/pages/clients.js"
+};
 static const unsigned char pages_dead_letters_js[] = {
 #embed "console/pages/dead-letters.js"
 };
@@ -172,6 +175,7 @@ static const nt_asset assets[] = {
     ASSET("logo.svg", logo_svg),
     ASSET("main.js", main_js),
     ASSET("pages/brokers.js", pages_brokers_js),
+    ASSET("pages/clients.js", pages_clients_js),
     ASSET("pages/dead-letters.js", pages_dead_letters_js),
     ASSET("pages/group-dialogs.js", pages_group_dialogs_js),
     ASSET("pages/group.js", pages_group_js),

@@ -132,6 +132,7 @@ package final class WebConsole: Sendable {
         case "logOut": logOut(call)
         case "getCluster": .json(try ClusterReport(call).json)
         case "getTraffic": .json(try TrafficEndpoints(call: call).history())
+        case "listClients": .json(try ConnectedClients(call: call).json())
         case "listTopicClients": .json(try TrafficEndpoints(call: call).clients())
         case "listBrokerConfigs":
             .json(try ConfigEndpoints(call: call).list(ofBroker: try BrokerEndpoints(call).id))

@@ -16,7 +16,7 @@ enum Commands {
             subcommands: [
                 TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self,
                 QueueCommand.self, SchemaCommand.self, TransactionCommand.self, ZnodeCommand.self,
-                ProfileCommand.self,
+                ClientCommand.self, ProfileCommand.self,
             ]),
         CommandGroup(
             name: "Security",

@@ -101,6 +101,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
     case restoreCluster = 9005
     case schemaRegistry = 9006
     case readSchemaLog = 9007
+    case listClients = 9008
 
     /// The protocol's own name, as in `ApiVersions`.
     package var name: String {
@@ -204,6 +205,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .restoreCluster: "RestoreCluster"
             case .schemaRegistry: "SchemaRegistry"
             case .readSchemaLog: "ReadSchemaLog"
+            case .listClients: "ListClients"
         }
     }
 
@@ -309,6 +311,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .restoreCluster: 0...0
             case .schemaRegistry: 0...0
             case .readSchemaLog: 0...0
+            case .listClients: 0...0
         }
     }
 
@@ -414,6 +417,7 @@ package enum ApiKey: Int16, CaseIterable, Hashable, Sendable {
             case .restoreCluster: 0
             case .schemaRegistry: 0
             case .readSchemaLog: 0
+            case .listClients: 0
         }
     }
 }

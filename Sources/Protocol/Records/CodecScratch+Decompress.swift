@@ -13,7 +13,7 @@ extension CodecScratch {
     /// `limit`. Several frames or members, one after the other, are accepted and counted in `frameCount`.
     /// - Parameter isStrict: enforces zstd's limits on window and block size, as a consumer's streaming decoder does.
     /// - Throws: `undecodable` (damaged, cut), `tooLarge`.
-    func decompress(
+    package func decompress(
         _ input: UnsafeRawBufferPointer, _ codec: Codec, limit: Int, isStrict: Bool = false
     ) throws(RecordError) -> UnsafeRawBufferPointer {
         switch codec {

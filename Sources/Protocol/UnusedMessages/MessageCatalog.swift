@@ -105,6 +105,7 @@ package enum MessageCatalog {
         RestoreClusterRequest.self,
         SchemaRegistryRequest.self,
         ReadSchemaLogRequest.self,
+        ListClientsRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -207,6 +208,7 @@ package enum MessageCatalog {
         RestoreClusterResponse.self,
         SchemaRegistryResponse.self,
         ReadSchemaLogResponse.self,
+        ListClientsResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

@@ -15,6 +15,9 @@ extension AccessRule {
             .whole([], SaslAuthenticateRequest()))
         rules.append(
             .whole([], DescribeClusterRequest()))
+        rules.append(.whole([], GetTelemetrySubscriptionsRequest()))
+        rules.append(.whole([], PushTelemetryRequest()))
+        rules.append(.whole([.cluster(.describe)], ListClientsRequest()))
         rules.append(
             .each([.topic(.describe)], MetadataRequest()) { request, call in
                 request.topics = call.names.map { name in

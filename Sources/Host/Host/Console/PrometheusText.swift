@@ -2,6 +2,7 @@ package import Loops
 import Messages
 import Metadata
 package import Partitions
+package import Telemetry
 package import Vocabulary
 
 /// The broker's numbers in Prometheus' text format (version 0.0.4): base units, the unit in the name.
@@ -146,6 +147,7 @@ package enum PrometheusText {
 
         partitionNumbers(&text, partitions)
         groupLags(&text, metrics.groupLags, now: process.now)
+        TelemetryText.render(&text, process.telemetry)
         SchemaMetricsText.render(&text, metrics.schemas.current)
         RemoteMetricsText.render(&text, metrics.remote.counters)
         ShareMetricsText.render(&text, metrics.shares, loops.map(\.counters.shares), now: process.now)
@@ -328,6 +330,7 @@ package struct ProcessNumbers: Sendable {
     package var denials: UInt64 = 0
     package var throttled: [(group: QuotaGroup, milliseconds: UInt64)] = []
     package var topicTraffic: [TrafficSeries] = []
+    package var telemetry: TelemetrySnapshot = TelemetrySnapshot()
     package var clientTraffic: [TrafficSeries] = []
     package var disks: [Disk] = []
     package var requestBytes = 0

@@ -1,4 +1,5 @@
 import CLinux
+import ClientAPIs
 import Glibc
 import HTTPServing
 import Host
@@ -8,6 +9,7 @@ import Partitions
 import Platform
 import Ports
 import Synchronization
+import Telemetry
 import Vocabulary
 
 /// What HTTP answers.
@@ -59,6 +61,7 @@ enum Console {
         process.throttled = broker.quotas.throttled
         process.topicTraffic = broker.metrics.topicTraffic.series(in: broker.topology.current())
         process.clientTraffic = broker.metrics.clientTraffic.series(now: SystemClock.instant())
+        process.telemetry = broker.telemetry.snapshot(at: SystemClock.instant())
         process.now = broker.clock.corrected(SystemClock.now()).timestamp
         process.requestBytes = reactor.requestBytes
         process.disks = broker.disks.map { disk in

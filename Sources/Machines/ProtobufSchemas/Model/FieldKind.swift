@@ -36,4 +36,4 @@ enum FieldKind: UInt8 {
     }
 }
 
-enum WireType: UInt8 { case varint, fixed64, delimited, startGroup, endGroup, fixed32 }
+package enum WireType: UInt8 { case varint, fixed64, delimited, startGroup, endGroup, fixed32 }

@@ -1,15 +1,15 @@
 import SchemaModel
 
 /// Reads the wire format in place. A read returns nil or false if the data is truncated or malformed.
-struct WireCursor {
+package struct WireCursor {
     private let bytes: UnsafeRawBufferPointer
     private(set) var offset: Int = 0
 
-    init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+    package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-    var remaining: Int { bytes.count &- offset }
+    package var remaining: Int { bytes.count &- offset }
 
-    @inline(__always) mutating func varint() -> UInt64? {
+    @inline(__always) package mutating func varint() -> UInt64? {
         var value: UInt64 = 0
         var shift: UInt64 = 0
         while remaining > 0 && shift < 70 {
@@ -24,7 +24,7 @@ struct WireCursor {
 
     mutating func zigzag() -> Int? { varint().map(Int.init(zigzag:)) }
 
-    @inline(__always) mutating func tag() -> (number: Int, type: WireType)? {
+    @inline(__always) package mutating func tag() -> (number: Int, type: WireType)? {
         guard let tag = shortVarint(), tag >= 8, let type = WireType(rawValue: UInt8(tag & 7)) else {
             return nil
         }
@@ -44,7 +44,7 @@ struct WireCursor {
     }
 
     /// Moves past the value after a tag, and returns its offsets without a length or end tag.
-    mutating func value(number: Int, type: WireType, depth: Int = 0) -> Range<Int>? {
+    package mutating func value(number: Int, type: WireType, depth: Int = 0) -> Range<Int>? {
         let start = offset
         switch type {
         case .varint: return varint() == nil ? nil : start..<offset

@@ -8,6 +8,7 @@ import { isRestricted, loadSession, session } from "./lib/session.js";
 import { visible } from "./lib/text.js";
 import { mount, redraw } from "./lib/view.js";
 import { brokerPage, brokersPage } from "./pages/brokers.js";
+import { clientsPage } from "./pages/clients.js";
 import { groupPage } from "./pages/group.js";
 import { groupsPage } from "./pages/groups.js";
 import { entryPage } from "./pages/login.js";
@@ -38,6 +39,7 @@ const SECTIONS = [
   { id: "schemas", label: "Schemas", page: subjectsPage, detail: subjectPage },
   { id: "transactions", label: "Transactions", page: transactionsPage },
   { id: "brokers", label: "Brokers", heading: "Cluster", page: brokersPage, detail: brokerPage, isMetrics: true },
+  { id: "clients", label: "Clients", page: clientsPage },
   { id: "reassignments", label: "Reassignments", page: reassignmentsPage },
   { id: "znodes", label: "Znodes", page: znodesPage },
   { id: "users", label: "Users", heading: "Security", page: usersPage },

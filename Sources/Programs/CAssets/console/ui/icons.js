@@ -9,6 +9,7 @@ const RING = circle(8, 8, 6.25);
 const PATHS = {
   overview: "M1.5 8.5h3l2-5.5 3 10 2-4.5h3",
   brokers: "M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h.01M4.5 11.25h.01",
+  clients: "M2 3h12v8H2zM5.5 13.5h5M8 11v2.5",
   topics: "M8 2l6 3-6 3-6-3zM2 8l6 3 6-3M2 11l6 3 6-3",
   groups: `${circle(6, 5, 2.5)}M1.5 13.5c0-5 9-5 9 0M11 2.8a2.5 2.5 0 0 1 0 4.4M12.5 10c1.3.6 2 1.8 2 3.5`,
   queues: "M2 4l1.25 1.25L5.5 3M8 4.25h6M2.5 8.25h3M8 8.25h6M2.5 12.25h3M8 12.25h6",
