@@ -6,7 +6,7 @@ import Wire
 
 /// Consumers of the classic protocol in a group that the broker assigns: to them it looks like a classic group whose leader is somebody else.
 extension ConsumerGroup {
-    private static let type = "consumer"
+    private static let classicProtocolType = "consumer"
 
     func join(_ request: JoinGroupRequest, _ caller: Caller, _ image: ClusterImage) -> JoinGroupResponse {
         func refuse(_ code: ErrorCode, _ id: String? = nil) -> JoinGroupResponse { JoinGroupResponse(refusing: code, id ?? request.memberId, caller.version) }
@@ -14,7 +14,7 @@ extension ConsumerGroup {
         if members[request.memberId] == nil, known == nil, members.count >= desk.settings.consumer.sizeMax { return refuse(.groupMaxSizeReached) }
         let names = Set(request.protocols.map(\.name.exact))
         let others = members.values.filter { $0.id.exact != request.memberId.exact && $0.id.exact != known?.exact }.compactMap(\.classic)
-        guard request.protocolType == Self.type, let wish = request.protocols.first, let subscription = ConsumerSubscription(wish.metadata),
+        guard request.protocolType == Self.classicProtocolType, let wish = request.protocols.first, let subscription = ConsumerSubscription(wish.metadata),
             names.contains(where: { name in others.allSatisfy { $0.protocols.contains { $0.name.exact == name } } })
         else { return refuse(.inconsistentGroupProtocol) }
 
@@ -49,7 +49,7 @@ extension ConsumerGroup {
 
         var answer = JoinGroupResponse()
         (answer.memberId, answer.generationId) = (after.id, after.epoch)
-        (answer.protocolType, answer.protocolName) = (Self.type, wish.name)
+        (answer.protocolType, answer.protocolName) = (Self.classicProtocolType, wish.name)
         return answer
     }
 
@@ -69,13 +69,13 @@ extension ConsumerGroup {
         case .success(let found): member = found
         }
         let wish = member.classic!.protocols[0]
-        if request.protocolType.map({ $0 != Self.type }) ?? false || request.protocolName.map({ $0.exact != wish.name.exact }) ?? false {
+        if request.protocolType.map({ $0 != Self.classicProtocolType }) ?? false || request.protocolName.map({ $0.exact != wish.name.exact }) ?? false {
             return SyncGroupResponse(refusing: .inconsistentGroupProtocol)
         }
         desk.deadlines.cancel(.owing(group: id.exact, member: member.id.exact))
         heard(of: member)
         var answer = SyncGroupResponse()
-        (answer.protocolType, answer.protocolName) = (Self.type, wish.name)
+        (answer.protocolType, answer.protocolName) = (Self.classicProtocolType, wish.name)
         answer.assignment = ConsumerSubscription.assignment(member.assigned.set, in: image, like: wish.metadata)
         return answer
     }

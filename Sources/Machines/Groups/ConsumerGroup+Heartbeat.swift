@@ -65,7 +65,7 @@ extension ConsumerGroup {
             if !isJoining { try check(known, request.memberEpoch, owned) }
             return known
         }
-        guard isJoining else { throw GroupRefusal(.unknownMemberId, "Member \(request.memberId) is not a member of group \(id).") }
+        guard isJoining else { throw .unknownMember(request.memberId, of: id) }
         return ConsumerMember(id: request.memberId)
     }
 
@@ -73,10 +73,7 @@ extension ConsumerGroup {
         if epoch == member.epoch { return }
         // Our last answer may have been lost: it asks again, and has no more than it was given.
         if epoch < member.epoch, epoch == member.previousEpoch, let owned, owned.isSubset(of: member.assigned.set) { return }
-        throw GroupRefusal(
-            .fencedMemberEpoch,
-            "The consumer group member has a \(epoch < member.epoch ? "smaller" : "greater") member epoch (\(epoch)) than the one known by the group coordinator "
-                + "(\(member.epoch)). The member must abandon all its partitions and rejoin.")
+        throw .fenced(.consumer, epoch: epoch, known: member.epoch)
     }
 
     /// A static member came back as another process: it has what its former self had.
@@ -169,7 +166,7 @@ extension ConsumerGroup {
 
     func leave(_ request: ConsumerGroupHeartbeatRequest) throws(GroupRefusal) {
         guard let instance = request.instanceId else {
-            guard members[request.memberId] != nil else { throw GroupRefusal(.unknownMemberId, "Member \(request.memberId) is not a member of group \(id).") }
+            guard members[request.memberId] != nil else { throw .unknownMember(request.memberId, of: id) }
             return drop(request.memberId, because: "left")
         }
         guard let known = instances[instance] else { throw GroupRefusal(.unknownMemberId, "Instance id \(instance) is unknown.") }

@@ -215,16 +215,9 @@ final class ConsumerGroup {
     func lookAtTopics(in image: ClusterImage, again: Bool) -> Bool {
         guard again || lookedAt != image.lastOffset else { return false }
         lookedAt = image.lastOffset
-        // By name and size, with a hash that is the same in every process.
-        var hash: UInt64 = 0
-        for name in Set(nameCounts.keys).union(patternCounts.keys.flatMap { patterns[$0] ?? [] }) {
-            guard let topic = image.topic(named: name.text) else { continue }
-            var one: UInt64 = 0xcbf2_9ce4_8422_2325 ^ UInt64(topic.partitionCount)
-            for byte in "\(topic.id)".utf8 { one = (one ^ UInt64(byte)) &* 0x100_0000_01B3 }
-            hash = hash &+ one
-        }
-        defer { topicsHash = Int64(bitPattern: hash) }
-        return topicsHash != Int64(bitPattern: hash)
+        let hash = image.hash(ofTopics: Set(nameCounts.keys).union(patternCounts.keys.flatMap { patterns[$0] ?? [] }))
+        defer { topicsHash = hash }
+        return topicsHash != hash
     }
 
     // MARK: - Who gets what
@@ -311,7 +304,7 @@ extension ConsumerGroup {
         if hasPatterns { desk.set(.patterns(group: id.exact), inMs: 1000) }
     }
 
-    func hearAll() { for member in membersInOrder() { heard(of: member) } }
+    func restartSessions() { for member in membersInOrder() { heard(of: member) } }
 
     func heard(of member: ConsumerMember) {
         desk.set(.session(group: id.exact, member: member.id.exact), inMs: member.classic?.sessionTimeoutMs ?? desk.consumerSettings(of: id).sessionTimeoutMs)

@@ -30,6 +30,9 @@ package struct Rebalance: Sendable, Equatable {
     package let epoch: Int32
     package fileprivate(set) var cause: String
     package let at: Timestamp
+
+    static let sessionTimeout: String = "sent no heartbeat within the session timeout"
+    static let rebalanceTimeout: String = "exceeded the rebalance timeout"
 }
 
 /// What the groups of a shard share: time, chance, timers, and what is to leave.
@@ -123,14 +126,18 @@ final class GroupDesk {
     private static let heartbeatMsPerMember = 20
     private static let urgentMsPerMember = 2
 
+    func shareSettings(of group: String) -> ShareGroups.Settings {
+        var found = settings.share
+        if let ms = image.number("share.session.timeout.ms", ofGroup: group) { found.sessionTimeoutMs = ms }
+        if let ms = image.number("share.heartbeat.interval.ms", ofGroup: group) { found.heartbeatIntervalMs = ms }
+        return found
+    }
+
     func consumerSettings(of group: String) -> ConsumerGroupSettings {
         var found = settings.consumer
-        let own = image.config(ConfigResource(.group, group))
-        if own.isEmpty { return found }
-        func number(_ name: String) -> Int64? { own[name].flatMap { Int64(ConfigDefinition.trimmed($0)) } }
-        if let ms = number("consumer.session.timeout.ms") { found.sessionTimeoutMs = Int32(clamping: ms) }
-        if let ms = number("consumer.heartbeat.interval.ms") { found.heartbeatIntervalMs = Int32(clamping: ms) }
-        if let ms = number("consumer.assignment.interval.ms") { found.assignmentIntervalMs = ms }
+        if let ms = image.number("consumer.session.timeout.ms", ofGroup: group) { found.sessionTimeoutMs = ms }
+        if let ms = image.number("consumer.heartbeat.interval.ms", ofGroup: group) { found.heartbeatIntervalMs = ms }
+        if let ms = image.number("consumer.assignment.interval.ms", ofGroup: group) { found.assignmentIntervalMs = Int64(ms) }
         return found
     }
 }

@@ -32,16 +32,16 @@ extension GroupShard {
     package func uncommittedPositions(atMost countMax: Int) -> [GroupPosition] {
         if countMax <= 0 { return [] }
         var found: [GroupPosition] = []
-        for group in Set(offsets.committed.keys).union(groups.keys).union(consumerGroups.keys).sorted() {
+        for group in table.sorted {
             if found.count >= countMax { break }
-            let committed = validOffsets(of: group)
-            for topic in assignedTopics(of: group).union(committed.keys).sorted() {
+            let committed = validOffsets(of: group.id.exact)
+            for topic in group.assignedTopics(in: image).union(committed.keys).sorted() {
                 let known = committed[topic] ?? [:]
                 for index in 0..<(image.topic(named: topic.text)?.partitionCount ?? 0)
                 where known[index] == nil {
                     if found.count >= countMax { return found }
                     let partition = TopicPartition(topic: topic.text, partition: index)
-                    found.append(GroupPosition(group: group.text, partition: partition, committed: nil))
+                    found.append(GroupPosition(group: group.id, partition: partition, committed: nil))
                 }
             }
         }
@@ -59,17 +59,5 @@ extension GroupShard {
             if !current.isEmpty { valid[topic] = current }
         }
         return valid
-    }
-
-    private func assignedTopics(of group: ExactText) -> Set<ExactText> {
-        var ids: Set<TopicID> = []
-        for member in (consumerGroups[group]?.members ?? [:]).values {
-            ids.formUnion(member.assigned.epochs.keys)
-        }
-        for member in (groups[group]?.members ?? [:]).values {
-            guard let assigned = ConsumerSubscription.assigned(member.assignment, in: image) else { continue }
-            ids.formUnion(assigned.byTopic.keys)
-        }
-        return Set(ids.compactMap { image.topic($0)?.name.exact })
     }
 }

@@ -14,11 +14,10 @@ extension GroupShard {
                     request.groupId = shared.id
                 } else if request.memberEpoch > 0, shared.members[request.memberId] != nil {
                     // Unlike GROUP_ID_NOT_FOUND, this makes the client rejoin.
-                    throw GroupRefusal(.unknownMemberId, "Member \(request.memberId) is not a member of group \(request.groupId).")
+                    throw .unknownMember(request.memberId, of: request.groupId)
                 }
             }
             try check(request, version: caller.version)
-            if shares.contains(request.groupId) { throw GroupRefusal(.groupIdNotFound, "Group \(request.groupId) is not a consumer group.") }
             guard request.memberEpoch >= 0 else {
                 try existing(request.groupId).leave(request)
                 downgradeIfClassic(request.groupId)
@@ -38,17 +37,16 @@ extension GroupShard {
     }
 
     private func check(_ request: ConsumerGroupHeartbeatRequest, version: Int16) throws(GroupRefusal) {
-        func demand(_ holds: Bool, _ message: String) throws(GroupRefusal) { if !holds { throw GroupRefusal(.invalidRequest, message) } }
         let epoch = request.memberEpoch
-        try demand(!request.memberId.isEmpty || version == 0 && epoch == 0, "MemberId can't be empty.")
-        try demand(request.instanceId != "", "InstanceId can't be empty.")
-        try demand(request.rackId != "", "RackId can't be empty.")
-        try demand(epoch >= ConsumerMember.awayEpoch, "MemberEpoch is invalid.")
-        if epoch == ConsumerMember.awayEpoch { try demand(request.instanceId != nil, "InstanceId can't be null.") }
+        try GroupRefusal.require(!request.memberId.isEmpty || version == 0 && epoch == 0, "MemberId can't be empty.")
+        try GroupRefusal.require(request.instanceId != "", "InstanceId can't be empty.")
+        try GroupRefusal.require(request.rackId != "", "RackId can't be empty.")
+        try GroupRefusal.require(epoch >= ConsumerMember.awayEpoch, "MemberEpoch is invalid.")
+        if epoch == ConsumerMember.awayEpoch { try GroupRefusal.require(request.instanceId != nil, "InstanceId can't be null.") }
         if epoch == 0 {
-            try demand(request.rebalanceTimeoutMs != -1, "RebalanceTimeoutMs must be provided in first request.")
-            try demand(request.topicPartitions?.isEmpty == true, "TopicPartitions must be empty when (re-)joining.")
-            try demand(
+            try GroupRefusal.require(request.rebalanceTimeoutMs != -1, "RebalanceTimeoutMs must be provided in first request.")
+            try GroupRefusal.require(request.topicPartitions?.isEmpty == true, "TopicPartitions must be empty when (re-)joining.")
+            try GroupRefusal.require(
                 request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil,
                 "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
         }
@@ -61,7 +59,7 @@ extension GroupShard {
         let bytes = texts.reduce(0) { $0 + ($1?.utf8.count ?? 0) } + (request.subscribedTopicNames ?? []).reduce(0) { $0 + $1.utf8.count + 16 }
         // Who leaves, or says nothing new, is let through.
         if epoch >= 0, request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil || epoch == 0 {
-            let counted = consumerGroups[request.groupId]?.members[request.memberId]?.metadataBytes ?? 0
+            let counted = consumerGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? 0
             guard bytes <= GroupDesk.memberBytesMax else {
                 throw GroupRefusal(.groupMaxSizeReached, "The member's metadata exceeds \(GroupDesk.memberBytesMax) bytes. Subscribe to fewer topics or use a pattern.")
             }
@@ -78,31 +76,29 @@ extension GroupShard {
 
     /// The consumer group with another spelling of `id`, unless `id` is a consumer group itself.
     func consumerGroup(equivalentTo id: String) -> ConsumerGroup? {
-        guard !desk.consumerGroupSpellings.isEmpty, consumerGroups[id] == nil, let name = EquivalentName(id) else { return nil }
-        return desk.consumerGroupSpellings[name].flatMap { consumerGroups[$0] }
+        guard !desk.consumerGroupSpellings.isEmpty, consumerGroup(id) == nil, let name = EquivalentName(id) else { return nil }
+        return desk.consumerGroupSpellings[name].flatMap { consumerGroup($0.text) }
     }
 
-    func existing(_ id: String) throws(GroupRefusal) -> ConsumerGroup {
-        if let group = consumerGroups[id] { return group }
-        throw GroupRefusal(.groupIdNotFound, groups[id] == nil && !shares.contains(id) ? "Group \(id) not found." : "Group \(id) is not a consumer group.")
-    }
+    func existing(_ id: String) throws(GroupRefusal) -> ConsumerGroup { try table.existing(id, as: ConsumerGroup.self) }
 
     /// The group that somebody joins: there, made now, or a classic one until now.
     private func joined(_ request: ConsumerGroupHeartbeatRequest) throws(GroupRefusal) -> ConsumerGroup {
         let group: ConsumerGroup
-        if let known = consumerGroups[request.groupId] {
+        if let known = consumerGroup(request.groupId) {
             group = known
-        } else if let classic = groups[request.groupId], !classic.members.isEmpty {
+        } else if let classic = classicGroup(request.groupId), !classic.members.isEmpty {
             group = try upgrade(classic)
-        } else {
-            if let classic = groups.removeValue(forKey: request.groupId.exact), classic.protocolType != nil { classic.forget() }
-            group = ConsumerGroup(request.groupId, desk)
+        } else if table.isAvailable(request.groupId) || classicGroup(request.groupId) != nil {
+            table.remove(request.groupId)
+            group = table.make(request.groupId, as: ConsumerGroup.self)
             group.beginEpochs(at: 1)
-            consumerGroups[request.groupId] = group
+        } else {
+            group = try existing(request.groupId)
         }
         let sizeMax = desk.settings.consumer.sizeMax
         if group.members[request.memberId] == nil, group.members.count >= sizeMax, request.instanceId.flatMap({ group.instances[$0] }) == nil {
-            throw GroupRefusal(.groupMaxSizeReached, "The consumer group has reached its maximum capacity of \(sizeMax) members.")
+            throw .full(.consumer, sizeMax: sizeMax)
         }
         return group
     }
@@ -122,8 +118,7 @@ extension GroupShard {
             throw GroupRefusal(.groupIdNotFound, "Group \(classic.id) is not a consumer group.")
         }
         classic.dissolve()
-        groups[classic.id] = nil
-        consumerGroups[classic.id] = group
+        table.insert(group)
         group.saveAll()
         desk.note(classic.id, group.epoch, "upgraded from the classic protocol to the consumer protocol")
         return group
@@ -142,13 +137,12 @@ extension GroupShard {
     /// The last member of the newer protocol has left, and the others can do without the broker's assignor.
     func downgradeIfClassic(_ id: String) {
         let policy = desk.settings.consumer.migration
-        guard let group = consumerGroups[id], !group.members.isEmpty, group.members.values.allSatisfy({ $0.classic != nil }),
+        guard let group = consumerGroup(id), !group.members.isEmpty, group.members.values.allSatisfy({ $0.classic != nil }),
             policy == .downgrade || policy == .bidirectional, group.members.count <= desk.settings.sizeMax, group.hasCommonClassicProtocol
         else { return }
         let classic = ClassicGroup(downgrading: group, image)
-        consumerGroups[id] = nil
-        group.forget()
-        groups[id] = classic
+        table.remove(id)
+        table.insert(classic)
         classic.wake()
         classic.rebalance(because: "the last member using the consumer protocol left")
         classic.save()
@@ -156,14 +150,8 @@ extension GroupShard {
 
     // MARK: - Time
 
-    func drop(_ member: String, of group: String, because cause: String) {
-        guard let consumers = consumerGroups[group] else { return }
-        consumers.drop(member, because: cause)
-        downgradeIfClassic(group)
-    }
-
     func lookUpPatterns(of id: String) {
-        guard let group = consumerGroups[id], group.hasPatterns, !lookingUp.contains(id.exact) else { return }
+        guard let group = consumerGroup(id), group.hasPatterns, !lookingUp.contains(id.exact) else { return }
         let wanted = group.patternsToLookUp(in: image)
         if wanted.isEmpty { return desk.set(.patterns(group: id.exact), inMs: 1000) }
         lookingUp.insert(id.exact)
@@ -178,7 +166,7 @@ extension GroupShard {
 
     package func found(_ lookUp: PatternLookUp) {
         lookingUp.remove(lookUp.group.exact)
-        guard let group = consumerGroups[lookUp.group] else { return }
+        guard let group = consumerGroup(lookUp.group) else { return }
         if group.found(lookUp.found, visible: lookUp.visible, in: lookUp.image) {
             // Once for both.
             _ = group.lookAtTopics(in: image, again: true)

@@ -8,10 +8,7 @@ extension GroupShard {
     package func commit(
         _ request: OffsetCommitRequest, version: Int16, in producer: CoordinatorRecord.Producer? = nil
     ) -> OffsetCommitResponse {
-        // Who commits in a transaction need not say which member it is.
-        let isAnybody = producer != nil && request.generationIdOrMemberEpoch < 0 && request.memberId.isEmpty && request.groupInstanceId == nil
-        let consumers = consumerGroup(of: request)
-        let refusal = shares.contains(request.groupId) ? .groupIdNotFound : isAnybody || consumers != nil ? nil : refusalToCommit(request, version: version)
+        let check = commitCheck(for: request, version: version, isTransactional: producer != nil)
         var answer = OffsetCommitResponse()
         var seen: Set<TopicIDPartition> = []
         answer.topics = request.topics.map { wanted in
@@ -25,7 +22,7 @@ extension GroupShard {
                     one.errorCode = (known == nil && version >= 10 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition).rawValue
                     return one
                 }
-                if let refusal = refusal ?? (isAnybody ? nil : refusalToCommit(request, in: consumers, to: known.id, part.partitionIndex, version: producer == nil ? version : 9)) {
+                if let refusal = check(known.name, known.id, part.partitionIndex) {
                     one.errorCode = refusal.rawValue
                 } else if part.committedOffset < -1 || !seen.insert(TopicIDPartition(topic: known.id, partition: part.partitionIndex)).inserted {
                     one.errorCode = ErrorCode.invalidRequest.rawValue
@@ -44,27 +41,17 @@ extension GroupShard {
         return answer
     }
 
-    /// The consumer group that checks a commit. Before `metadata.version` 3 its id may be spelled differently.
-    private func consumerGroup(of request: OffsetCommitRequest) -> ConsumerGroup? {
-        guard let shared = consumerGroup(equivalentTo: request.groupId) else { return consumerGroups[request.groupId] }
-        return image.mayMergeEquivalentNames && shared.members[request.memberId] != nil ? shared : nil
-    }
-
-    private func refusalToCommit(_ request: OffsetCommitRequest, version: Int16) -> ErrorCode? {
-        guard let group = groups[request.groupId] else {
-            if request.generationIdOrMemberEpoch < 0 { return nil }
-            return version >= 9 ? .groupIdNotFound : .illegalGeneration
+    private func commitCheck(for request: OffsetCommitRequest, version: Int16, isTransactional: Bool) -> CommitCheck {
+        var group = table[request.groupId]
+        // Before `metadata.version` 3, a consumer group's id may be spelled differently.
+        if let shared = consumerGroup(equivalentTo: request.groupId), image.mayMergeEquivalentNames, shared.members[request.memberId] != nil {
+            group = shared
         }
-        let refusal = group.refusalToCommit(
-            request.memberId, instance: request.groupInstanceId, generation: request.generationIdOrMemberEpoch)
-        if refusal == nil { group.heard(of: request.memberId) }
-        return refusal
-    }
-
-    /// In a group that the broker assigns: a member that has moved on may still commit what it had before and has now.
-    private func refusalToCommit(_ request: OffsetCommitRequest, in group: ConsumerGroup?, to topic: TopicID, _ partition: Int32, version: Int16) -> ErrorCode? {
-        group?.refusal(
-            of: request.memberId, epoch: request.generationIdOrMemberEpoch, topic: topic, partition: partition, version: version)
+        let hasEpoch = request.generationIdOrMemberEpoch >= 0
+        guard let group else { return { _, _, _ in !hasEpoch ? nil : version >= 9 ? .groupIdNotFound : .illegalGeneration } }
+        // A transactional producer need not name a member.
+        if isTransactional, !hasEpoch, request.memberId.isEmpty, request.groupInstanceId == nil, group.storesOffsets { return { _, _, _ in nil } }
+        return group.commitCheck(for: request, version: isTransactional ? 9 : version)
     }
 
     private func hasRoom(
@@ -152,8 +139,8 @@ extension GroupShard {
     ) -> OffsetFetchResponse.OffsetFetchResponseGroup {
         var answer = OffsetFetchResponse.OffsetFetchResponseGroup()
         answer.groupId = request.groupId
-        if request.memberId != nil || request.memberEpoch >= 0, let group = consumerGroups[request.groupId],
-            let refusal = group.refusal(of: request.memberId ?? "", epoch: request.memberEpoch, version: version)
+        if request.memberId != nil || request.memberEpoch >= 0, let group = table[request.groupId],
+            let refusal = group.errorForOffsetFetch(by: request.memberId ?? "", epoch: request.memberEpoch, version: version)
         {
             answer.errorCode = refusal.rawValue
             return answer
@@ -205,12 +192,11 @@ extension GroupShard {
     @_optimize(none)
     package func deleteOffsets(_ request: OffsetDeleteRequest) -> OffsetDeleteResponse {
         var answer = OffsetDeleteResponse()
-        let (classic, consumers) = (groups[request.groupId], consumerGroups[request.groupId])
-        guard classic != nil || consumers != nil else {
+        guard let group = table[request.groupId], group.storesOffsets else {
             answer.errorCode = ErrorCode.groupIdNotFound.rawValue
             return answer
         }
-        guard classic.map({ $0.state == .empty || $0.usesConsumerProtocol }) ?? true else {
+        guard group.retentionStart != nil else {
             answer.errorCode = ErrorCode.nonEmptyGroup.rawValue
             return answer
         }
@@ -218,7 +204,7 @@ extension GroupShard {
             var topic = OffsetDeleteResponse.OffsetDeleteResponseTopic()
             topic.name = wanted.name
             let count = image.topic(named: wanted.name)?.partitionCount ?? 0
-            let isRead = classic?.reads(wanted.name) ?? consumers?.reads(wanted.name) ?? false
+            let isRead = group.reads(wanted.name)
             topic.partitions = wanted.partitions.map { part in
                 var one = OffsetDeleteResponse.OffsetDeleteResponsePartition()
                 one.partitionIndex = part.partitionIndex
@@ -245,9 +231,8 @@ extension GroupShard {
 
     @_optimize(none)
     package func delete(_ id: String) -> ErrorCode {
-        let (classic, consumers) = (groups[id], consumerGroups[id])
-        guard classic != nil || consumers != nil else { return .groupIdNotFound }
-        guard classic?.state ?? .empty == .empty, consumers?.members.isEmpty ?? true else { return .nonEmptyGroup }
+        guard let group = table[id], group.storesOffsets else { return .groupIdNotFound }
+        guard group.isEmpty else { return .nonEmptyGroup }
         for (topic, partitions) in offsets[id].sorted(by: { $0.key < $1.key }) {
             for partition in partitions.keys.sorted() { remove(id, topic.text, partition) }
         }
@@ -257,8 +242,7 @@ extension GroupShard {
     }
 
     private func end(_ id: String) {
-        groups.removeValue(forKey: id.exact)?.forget()
-        consumerGroups.removeValue(forKey: id.exact)?.forget()
+        table.remove(id)
         desk.forgetHistory(of: id)
     }
 
@@ -270,12 +254,12 @@ extension GroupShard {
         if expiring.isEmpty { expiring = expirableGroups() }
         for _ in 0..<min(100, expiring.count) {
             let id = expiring.removeLast().text
-            let (classic, consumers) = (groups[id], consumerGroups[id])
+            guard let group = table[id] else { continue }
             for (key, partitions) in offsets[id].sorted(by: { $0.key < $1.key }) {
                 let topic = key.text
-                let isRead = classic?.reads(topic) ?? consumers?.reads(topic) ?? false
+                let isRead = group.reads(topic)
                 for (partition, offset) in partitions.sorted(by: { $0.key < $1.key })
-                where !isCurrent(offset, topic) || !isRead && isExpired(offset, classic, consumers) {
+                where !isCurrent(offset, topic) || !isRead && isExpired(offset, in: group) {
                     if offsets.pending.contains(.init(group: id, topic: topic, partition: partition)) { continue }
                     if isCurrent(offset, topic), offset.offset >= 0 {
                         let place = TopicPartition(topic: topic, partition: partition)
@@ -284,14 +268,13 @@ extension GroupShard {
                     remove(id, topic, partition)
                 }
             }
-            let isEmpty = classic.map { $0.state == .empty && $0.unusedIDs.isEmpty } ?? consumers?.members.isEmpty ?? true
-            if isEmpty, !offsets.hasAny(of: id) { end(id) }
+            if group.isIdle, !offsets.hasAny(of: id) { end(id) }
         }
         return !expiring.isEmpty
     }
 
     private func expirableGroups() -> [ExactText] {
-        let ids = (Array(groups.keys) + consumerGroups.keys).sorted()
+        let ids = table.sorted.map { $0.id.exact }
         guard image.mayMergeEquivalentNames else { return ids }
         // An earlier release would apply the tombstones of an idle group to an active one with an equivalent id.
         let counts = ids.reduce(into: [EquivalentName: Int]()) { counts, id in
@@ -301,15 +284,11 @@ extension GroupShard {
     }
 
     /// A group's offsets are kept while it has members, and for a time after that.
-    private func isExpired(_ offset: CommittedOffset, _ classic: ClassicGroup?, _ consumers: ConsumerGroup?) -> Bool {
+    private func isExpired(_ offset: CommittedOffset, in group: any Group) -> Bool {
         let now = desk.now.expiryTime.milliseconds
         if let at = offset.expiresAt { return at.milliseconds <= now }
-        guard let group = classic else {
-            let since = consumers?.members.isEmpty == true ? max(consumers!.emptySince, offset.committedAt) : offset.committedAt
-            return now - since.milliseconds >= desk.settings.offsetsRetentionMs
-        }
-        if group.state != .empty, !group.usesConsumerProtocol { return false }
-        let since = group.state == .empty && group.protocolType != nil ? max(group.emptySince, offset.committedAt) : offset.committedAt
+        guard let start = group.retentionStart else { return false }
+        let since = max(start, offset.committedAt)
         return now - since.milliseconds >= desk.settings.offsetsRetentionMs
     }
 }

@@ -7,12 +7,8 @@ package import Wire
 /// The groups whose names fall to one partition of `__consumer_offsets`, and the offsets committed in their names.
 package final class GroupShard: CoordinatorMachine {
     let desk: GroupDesk
-    var groups: [ExactText: ClassicGroup] = [:]
-    /// Those that the broker assigns. A name stands here or there.
-    var consumerGroups: [ExactText: ConsumerGroup] = [:]
-    package private(set) lazy var shares: ShareGroups = ShareGroups(desk) { [unowned self] in
-        groups[$0] != nil || consumerGroups[$0] != nil
-    }
+    let table: GroupTable
+    package let shares: ShareGroups
     var lookUps: [PatternLookUp] = []
     /// Groups whose patterns are being looked up.
     var lookingUp: Set<ExactText> = []
@@ -29,9 +25,14 @@ package final class GroupShard: CoordinatorMachine {
     package init(_ settings: GroupSettings, _ memory: CoordinatorMemory, image: ClusterImage, now: Moment, seed: UInt64) {
         offsets = OffsetStore(memory)
         desk = GroupDesk(settings, now: now, seed: seed)
+        table = GroupTable(desk)
+        shares = ShareGroups(desk, table)
         self.image = image
         desk.image = image
     }
+
+    func classicGroup(_ id: String) -> ClassicGroup? { table[id, as: ClassicGroup.self] }
+    func consumerGroup(_ id: String) -> ConsumerGroup? { table[id, as: ConsumerGroup.self] }
 
     package func turn(to now: Moment) { desk.now = now }
     package func configure(_ settings: GroupSettings) { desk.settings = settings }
@@ -75,12 +76,13 @@ package final class GroupShard: CoordinatorMachine {
         case .offset(let key, let value):
             let place = OffsetPlace(group: key.group, topic: TopicName.repaired(key.topic), partition: key.partition)
             if let value { store(CommittedOffset(value), at: place, by: record.producer) } else { offsets.forget(place) }
-        case .classicGroup(let id, let value): groups[id] = value.map { ClassicGroup(id, $0, desk) }
+        case .classicGroup(let id, let value):
+            if let value { table.insert(ClassicGroup(id, value, desk)) } else { table.replayTombstone(of: id, .classic) }
         case .consumerGroup(let id, let value):
-            guard let value else { return consumerGroups[id] = nil }
+            guard let value else { return table.replayTombstone(of: id, .consumer) }
             consumerGroup(toReplay: id).replay(epoch: value.epoch, topicsHash: value.metadataHash)
         case .consumerMember(let id, let member, let value):
-            guard let value else { return consumerGroups[id]?.replayRemoval(of: member) ?? () }
+            guard let value else { return consumerGroup(id)?.replayRemoval(of: member) ?? () }
             consumerGroup(toReplay: id).replay(member) { $0.replay(value) }
         case .assignment(let id, let member, let value?):
             guard let state = ConsumerMember.State(rawValue: value.state) else { throw WireError(.unexpectedValue(Int(value.state)), at: 0, "state") }
@@ -88,50 +90,39 @@ package final class GroupShard: CoordinatorMachine {
         case .assignmentEpoch(let id, let value?):
             consumerGroup(toReplay: id).replay(assignmentEpoch: value.assignmentEpoch)
         case .target(let id, let member, let value):
-            (value == nil ? consumerGroups[id] : consumerGroup(toReplay: id))?.replay(target: value.map { PartitionSet($0.topicPartitions.map { ($0.topicId, $0.partitions) }) }, of: member)
+            (value == nil ? consumerGroup(id) : consumerGroup(toReplay: id))?.replay(target: value.map { PartitionSet($0.topicPartitions.map { ($0.topicId, $0.partitions) }) }, of: member)
         // The member goes with its metadata.
         case .assignment(_, _, nil), .assignmentEpoch(_, nil): break
         }
     }
 
-    /// Compaction may have left its epoch behind its members.
-    private func consumerGroup(toReplay id: String) -> ConsumerGroup {
-        if let group = consumerGroups[id] { return group }
-        let group = ConsumerGroup(id, desk)
-        consumerGroups[id] = group
-        return group
-    }
+    private func consumerGroup(toReplay id: String) -> ConsumerGroup { table.make(id, as: ConsumerGroup.self) }
 
     /// Looks up what their members' patterns mean, so that nothing has changed for them.
     package func prepare() -> Bool {
-        let open = preparing ?? consumerGroups.keys.filter { consumerGroups[$0]!.hasPatterns }.sorted().map {
-            PatternLookUp(group: $0.text, patterns: consumerGroups[$0]!.patternsToLookUp(in: image), views: [], image: image)
+        let open = preparing ?? table.sorted.compactMap { $0 as? ConsumerGroup }.filter(\.hasPatterns).map {
+            PatternLookUp(group: $0.id, patterns: $0.patternsToLookUp(in: image), views: [], image: image)
         }
         preparing = open
         guard var lookUp = open.last else { return false }
         preparing!.removeLast()
-        if lookUp.step() { preparing!.append(lookUp) } else { _ = consumerGroups[lookUp.group]!.found(lookUp.found, visible: [:], in: image) }
+        if lookUp.step() { preparing!.append(lookUp) } else { _ = consumerGroup(lookUp.group)!.found(lookUp.found, visible: [:], in: image) }
         return true
     }
 
     package func wake() {
-        for id in offsets.committed.keys where consumerGroups[id] == nil && groups[id] == nil { groups[id] = ClassicGroup(id.text, desk) }
-        for id in consumerGroups.keys { groups[id] = nil }
-        for id in groups.keys.sorted() { groups[id]!.wake() }
-        for id in consumerGroups.keys.sorted() { consumerGroups[id]!.wake() }
-        shares.restartSessions()
+        for id in offsets.committed.keys { beginToStore(in: id) }
+        for group in table.sorted { group.wake() }
         desk.deadlines.set(.retention, at: desk.now.instant.adding(milliseconds: desk.settings.retentionCheckMs))
     }
 
     package func excuseDelay() {
-        for id in groups.keys.sorted() { groups[id]!.wake() }
-        for id in consumerGroups.keys.sorted() { consumerGroups[id]!.hearAll() }
-        shares.restartSessions()
+        for group in table.sorted { group.restartSessions() }
     }
 
     /// Offsets are kept in the name of a group.
     func beginToStore(in id: ExactText) {
-        if groups[id] == nil, consumerGroups[id] == nil { groups[id] = ClassicGroup(id.text, desk) }
+        if table[id.text] == nil { table.insert(ClassicGroup(id.text, desk)) }
     }
 
     // MARK: - Time
@@ -142,14 +133,15 @@ package final class GroupShard: CoordinatorMachine {
         while let timer = desk.deadlines.takeDue(at: desk.now.instant) {
             switch timer {
             case .session(let group, let member):
-                groups[group]?.sessionEnded(member.text)
-                shares.sessionEnded(of: member, in: group)
-                drop(member.text, of: group.text, because: "sent no heartbeat within the session timeout")
-            case .owing(let group, let member): drop(member.text, of: group.text, because: "exceeded the rebalance timeout")
+                table[group.text]?.sessionEnded(member.text)
+                downgradeIfClassic(group.text)
+            case .owing(let group, let member):
+                table[group.text]?.rebalanceTimedOut(member.text)
+                downgradeIfClassic(group.text)
             case .patterns(let group): lookUpPatterns(of: group.text)
-            case .idUnused(let group, let member): groups[group]?.idExpired(member.text)
-            case .joined(let group): groups[group]?.joiningEnded()
-            case .synced(let group): groups[group]?.syncingEnded()
+            case .idUnused(let group, let member): classicGroup(group.text)?.idExpired(member.text)
+            case .joined(let group): classicGroup(group.text)?.joiningEnded()
+            case .synced(let group): classicGroup(group.text)?.syncingEnded()
             case .retention:
                 // Many groups are looked at some at a time.
                 let hasMore = expire()
@@ -165,29 +157,24 @@ package final class GroupShard: CoordinatorMachine {
         guard settings.sessionTimeoutMinMs...max(settings.sessionTimeoutMinMs, settings.sessionTimeoutMaxMs) ~= request.sessionTimeoutMs else {
             return desk.answer(caller, JoinGroupResponse(refusing: .invalidSessionTimeout, request.memberId, caller.version))
         }
-        guard request.protocols.count <= GroupDesk.protocolsMax, !shares.contains(request.groupId) else {
+        guard request.protocols.count <= GroupDesk.protocolsMax else {
             return desk.answer(caller, JoinGroupResponse(refusing: .inconsistentGroupProtocol, request.memberId, caller.version))
         }
         let bytes = request.protocols.reduce(request.groupInstanceId?.utf8.count ?? 0) { $0 + $1.metadata.count + $1.name.utf8.count }
         // Who is there already has what it says counted.
-        let counted = groups[request.groupId]?.members[request.memberId]?.metadataBytes ?? consumerGroups[request.groupId]?.members[request.memberId]?.metadataBytes ?? 0
+        let counted = classicGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? consumerGroup(request.groupId)?.members[request.memberId]?.metadataBytes ?? 0
         if let refusal = bytes > GroupDesk.memberBytesMax ? .groupMaxSizeReached : desk.refusal(toAdd: bytes - counted) {
             return desk.answer(caller, JoinGroupResponse(refusing: refusal, request.memberId, caller.version))
         }
-        if let group = consumerGroups[request.groupId] {
-            if !group.members.isEmpty {
-                let answer = group.join(request, caller, image)
-                downgradeIfClassic(group.id)
-                return desk.answer(caller, answer)
-            }
-            guard request.memberId.isEmpty else {
-                return desk.answer(caller, JoinGroupResponse(refusing: .unknownMemberId, request.memberId, caller.version))
-            }
-            // Nobody is in it: it is whatever comes first.
-            group.forget()
-            consumerGroups[group.id] = nil
+        if let group = consumerGroup(request.groupId), !group.isEmpty {
+            let answer = group.join(request, caller, image)
+            downgradeIfClassic(group.id)
+            return desk.answer(caller, answer)
         }
-        if let group = groups[request.groupId] { return group.join(request, caller) }
+        if let group = classicGroup(request.groupId) { return group.join(request, caller) }
+        guard table.isAvailable(request.groupId) else {
+            return desk.answer(caller, JoinGroupResponse(refusing: .inconsistentGroupProtocol, request.memberId, caller.version))
+        }
         guard request.memberId.isEmpty else {
             return desk.answer(caller, JoinGroupResponse(refusing: .unknownMemberId, request.memberId, caller.version))
         }
@@ -195,21 +182,21 @@ package final class GroupShard: CoordinatorMachine {
         if let refusal = desk.refusal(toAdd: request.groupId.utf8.count + GroupDesk.groupBytes) {
             return desk.answer(caller, JoinGroupResponse(refusing: refusal, request.memberId, caller.version))
         }
-        let group = ClassicGroup(request.groupId, desk)
+        table.remove(request.groupId)
+        let group = table.make(request.groupId, as: ClassicGroup.self)
         group.countName()
-        groups[request.groupId] = group
         group.join(request, caller)
     }
 
     package func sync(_ request: SyncGroupRequest, _ caller: Caller) {
-        if let group = consumerGroups[request.groupId] { return desk.answer(caller, group.sync(request, image)) }
-        guard let group = groups[request.groupId] else { return desk.answer(caller, SyncGroupResponse(refusing: .unknownMemberId)) }
+        if let group = consumerGroup(request.groupId) { return desk.answer(caller, group.sync(request, image)) }
+        guard let group = classicGroup(request.groupId) else { return desk.answer(caller, SyncGroupResponse(refusing: .unknownMemberId)) }
         group.sync(request, caller)
     }
 
     package func heartbeat(_ request: HeartbeatRequest) -> HeartbeatResponse {
         var answer = HeartbeatResponse()
-        let found = consumerGroups[request.groupId]?.heartbeat(request) ?? groups[request.groupId]?.heartbeat(request)
+        let found = consumerGroup(request.groupId)?.heartbeat(request) ?? classicGroup(request.groupId)?.heartbeat(request)
         answer.errorCode = (found ?? .unknownMemberId).rawValue
         return answer
     }
@@ -231,7 +218,7 @@ package final class GroupShard: CoordinatorMachine {
     }
 
     private func leave(_ group: String, _ member: String, instance: String?) -> ErrorCode {
-        guard let consumers = consumerGroups[group] else { return groups[group]?.leave(member, instance: instance) ?? .unknownMemberId }
+        guard let consumers = consumerGroup(group) else { return classicGroup(group)?.leave(member, instance: instance) ?? .unknownMemberId }
         defer { downgradeIfClassic(group) }
         return consumers.leave(member, instance: instance)
     }

@@ -46,7 +46,12 @@ final class ShareGroup {
         }
     }
 
-    var state: String { members.isEmpty ? "Empty" : "Stable" }
+    func restartSessions() {
+        let timeoutMs = desk.shareSettings(of: id).sessionTimeoutMs
+        for member in members.keys.sorted() {
+            desk.set(.session(group: id.exact, member: member), inMs: timeoutMs)
+        }
+    }
 
     func set(_ memberID: String, to member: Member?) {
         desk.metadataBytes += (member?.byteCount ?? 0) - (members[memberID]?.byteCount ?? 0)

@@ -22,18 +22,15 @@ package final class ShareGroups {
     private static let partitionsMax: Int = 100_000
 
     private let desk: GroupDesk
-    private let isOtherKind: (String) -> Bool
-    private var groups: [ExactText: ShareGroup] = [:]
+    private let table: GroupTable
 
-    init(_ desk: GroupDesk, isOtherKind: @escaping (String) -> Bool) {
-        self.desk = desk
-        self.isOtherKind = isOtherKind
-    }
+    init(_ desk: GroupDesk, _ table: GroupTable) { (self.desk, self.table) = (desk, table) }
 
-    var count: Int { groups.count }
-    package func contains(_ id: String) -> Bool { !groups.isEmpty && groups[id] != nil }
+    package func contains(_ id: String) -> Bool { table[id]?.type == .share }
 
-    // MARK: - Replay and time
+    private func find(_ id: String) -> ShareGroup? { table[id, as: ShareGroup.self] }
+
+    // MARK: - Replay
 
     /// - Returns: false if the record is of another kind of group.
     func replay(_ record: CoordinatorRecord) throws(WireError) -> Bool {
@@ -43,14 +40,18 @@ package final class ShareGroups {
         case ShareGroupMetadataKey.recordType:
             let id = try ShareGroupMetadataKey(bytes, &at, version: 0).groupId
             let value: ShareGroupMetadataValue? = try record.decodedValue()
-            if let value { makeGroup(id).replay(epoch: value.epoch) } else { groups[id] = nil }
+            if let value {
+                makeGroup(id).replay(epoch: value.epoch)
+            } else {
+                table.replayTombstone(of: id, .share)
+            }
         case ShareGroupMemberMetadataKey.recordType:
             let key = try ShareGroupMemberMetadataKey(bytes, &at, version: 0)
             let value: ShareGroupMemberMetadataValue? = try record.decodedValue()
             if let value {
                 replay(key.groupId, key.memberId) { $0.metadata = value }
             } else {
-                groups[key.groupId]?.set(key.memberId, to: nil)
+                find(key.groupId)?.set(key.memberId, to: nil)
             }
         case ShareGroupCurrentMemberAssignmentKey.recordType:
             let key = try ShareGroupCurrentMemberAssignmentKey(bytes, &at, version: 0)
@@ -76,33 +77,7 @@ package final class ShareGroups {
         group.set(memberID, to: member)
     }
 
-    private func makeGroup(_ id: String) -> ShareGroup {
-        if groups[id] == nil { groups[id] = ShareGroup(id, desk) }
-        return groups[id]!
-    }
-
-    /// Gives each member a full session timeout.
-    func restartSessions() {
-        for id in groups.keys.sorted() {
-            let timeoutMs = settings(of: id.text).sessionTimeoutMs
-            for member in groups[id]!.members.keys.sorted() {
-                desk.set(.session(group: id, member: member), inMs: timeoutMs)
-            }
-        }
-    }
-
-    func sessionEnded(of member: ExactText, in group: ExactText) {
-        groups[group]?.remove(member.text, because: "sent no heartbeat within the session timeout")
-    }
-
-    private func settings(of id: String) -> Settings {
-        var settings = desk.settings.share
-        let own = desk.image.config(ConfigResource(.group, id))
-        func number(_ name: String) -> Int32? { own[name].flatMap { Int32(ConfigDefinition.trimmed($0)) } }
-        settings.sessionTimeoutMs = number("share.session.timeout.ms") ?? settings.sessionTimeoutMs
-        settings.heartbeatIntervalMs = number("share.heartbeat.interval.ms") ?? settings.heartbeatIntervalMs
-        return settings
-    }
+    private func makeGroup(_ id: String) -> ShareGroup { table.make(id, as: ShareGroup.self) }
 
     // MARK: - Members
 
@@ -115,7 +90,7 @@ package final class ShareGroups {
             let known = try member(sending: request)
             response.memberId = request.memberId
             if request.memberEpoch < 0 {
-                groups[request.groupId]?.remove(request.memberId, because: "left")
+                find(request.groupId)?.remove(request.memberId, because: "left")
                 response.memberEpoch = request.memberEpoch
             } else {
                 try update(known, request, caller, &response)
@@ -128,14 +103,12 @@ package final class ShareGroups {
     }
 
     private func check(_ request: ShareGroupHeartbeatRequest) throws(GroupRefusal) {
-        func require(_ holds: Bool, _ message: String) throws(GroupRefusal) {
-            if !holds { throw GroupRefusal(.invalidRequest, message) }
-        }
-        try require(!request.memberId.isEmpty, "MemberId can't be empty.")
-        try require(request.memberId.utf8.count <= Self.memberIDBytesMax, "MemberId exceeds 255 bytes.")
-        try require(request.rackId != "", "RackId can't be empty.")
-        try require(request.memberEpoch >= -1, "MemberEpoch is invalid.")
-        try require(
+        try GroupRefusal.require(!request.memberId.isEmpty, "MemberId can't be empty.")
+        try GroupRefusal.require(
+            request.memberId.utf8.count <= Self.memberIDBytesMax, "MemberId exceeds 255 bytes.")
+        try GroupRefusal.require(request.rackId != "", "RackId can't be empty.")
+        try GroupRefusal.require(request.memberEpoch >= -1, "MemberEpoch is invalid.")
+        try GroupRefusal.require(
             request.memberEpoch != 0 || request.subscribedTopicNames?.isEmpty == false,
             "SubscribedTopicNames must be set in first request.")
     }
@@ -145,24 +118,20 @@ package final class ShareGroups {
         .Member?
     {
         let (id, epoch) = (request.groupId, request.memberEpoch)
-        if epoch == 0, !isOtherKind(id) { return groups[id]?.members[request.memberId] }
+        if epoch == 0, table[id] == nil || contains(id) { return find(id)?.members[request.memberId] }
         guard let member = try existing(id).members[request.memberId] else {
-            throw GroupRefusal(.unknownMemberId, "Member \(request.memberId) is not a member of group \(id).")
+            throw .unknownMember(request.memberId, of: id)
         }
         // The previous epoch means that our last response was lost.
         if epoch < 0 || epoch == member.epoch || epoch == member.previousEpoch { return member }
-        throw GroupRefusal(
-            .fencedMemberEpoch,
-            "The share group member has a \(epoch < member.epoch ? "smaller" : "greater") member epoch (\(epoch)) "
-                + "than the one known by the group coordinator (\(member.epoch)). "
-                + "The member must abandon all its partitions and rejoin.")
+        throw .fenced(.share, epoch: epoch, known: member.epoch)
     }
 
     private func update(
         _ known: ShareGroup.Member?, _ request: ShareGroupHeartbeatRequest, _ caller: Caller,
         _ response: inout ShareGroupHeartbeatResponse
     ) throws(GroupRefusal) {
-        let settings = settings(of: request.groupId)
+        let settings = desk.shareSettings(of: request.groupId)
         var next = known ?? ShareGroup.Member()
         (next.metadata.clientId, next.metadata.clientHost) = (caller.clientID, caller.host)
         if request.memberEpoch == 0 || request.rackId != nil { next.metadata.rackId = request.rackId }
@@ -196,10 +165,8 @@ package final class ShareGroups {
     )
         throws(GroupRefusal)
     {
-        if known == nil, groups[id]?.members.count ?? 0 >= sizeMax {
-            throw GroupRefusal(
-                .groupMaxSizeReached,
-                "The share group has reached its maximum capacity of \(sizeMax) members.")
+        if known == nil, find(id)?.members.count ?? 0 >= sizeMax {
+            throw .full(.share, sizeMax: sizeMax)
         }
         let partitions = member.metadata.subscribedTopicNames.reduce(0) {
             $0 + Int(desk.image.topic(named: $1)?.partitionCount ?? 0)
@@ -214,23 +181,21 @@ package final class ShareGroups {
 
     /// The partition counts of the topics that a member is assigned.
     package func assignment(of member: String, in group: String) -> [TopicID: Int32] {
-        groups[group]?.members[member]?.assignment ?? [:]
+        find(group)?.members[member]?.assignment ?? [:]
     }
 
     // MARK: - Administration
 
     private func existing(_ id: String) throws(GroupRefusal) -> ShareGroup {
-        if let group = groups[id] { return group }
-        throw GroupRefusal(
-            .groupIdNotFound,
-            isOtherKind(id) ? "Group \(id) is not a share group." : "Share group \(id) not found.")
+        if table[id] == nil { throw GroupRefusal(.groupIdNotFound, "Share group \(id) not found.") }
+        return try table.existing(id, as: ShareGroup.self)
     }
 
     /// Why the group's offsets may not be changed or deleted now.
     /// - Parameter creates: a missing group is created.
     package func errorForChange(of id: String, creates: Bool) -> (code: ErrorCode, message: String?)? {
         do throws(GroupRefusal) {
-            if creates, groups[id] == nil, !isOtherKind(id) {
+            if creates, table[id] == nil {
                 if let error = desk.refusal(toAdd: id.utf8.count + GroupDesk.groupBytes) {
                     return (error, nil)
                 }
@@ -245,19 +210,9 @@ package final class ShareGroups {
 
     /// Call this once the group's delivery state is deleted. A member that has joined meanwhile starts a new group.
     package func deleteIfEmpty(_ id: String) {
-        guard let group = groups[id], group.members.isEmpty else { return }
-        group.forget()
-        groups[id] = nil
+        guard let group = find(id), group.members.isEmpty else { return }
+        table.remove(id)
         desk.forgetHistory(of: id)
-    }
-
-    func list() -> [ListGroupsResponse.ListedGroup] {
-        groups.values.map { group in
-            var listed = ListGroupsResponse.ListedGroup()
-            (listed.groupId, listed.groupState) = (group.id, group.state)
-            (listed.protocolType, listed.groupType) = ("share", "share")
-            return listed
-        }
     }
 
     @_optimize(none)
@@ -266,7 +221,7 @@ package final class ShareGroups {
         described.groupId = id
         do throws(GroupRefusal) {
             let group = try existing(id)
-            (described.groupState, described.assignorName) = (group.state, "simple")
+            (described.groupState, described.assignorName) = (group.stateName, "simple")
             (described.groupEpoch, described.assignmentEpoch) = (group.epoch, group.epoch)
             described.members = group.members.sorted { $0.key < $1.key }.map { memberID, member in
                 var entry = ShareGroupDescribeResponse.Member()

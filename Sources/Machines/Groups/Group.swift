@@ -1,0 +1,83 @@
+import Messages
+import Metadata
+import Vocabulary
+
+/// The raw values are the types that ListGroups reports.
+enum GroupType: String {
+    case classic, consumer, share, streams
+}
+
+/// What a shard needs from a group of any type.
+protocol Group: AnyObject {
+    static var type: GroupType { get }
+
+    init(_ id: String, _ desk: GroupDesk)
+
+    var id: String { get }
+    var stateName: String { get }
+    var protocolType: String? { get }
+    var isEmpty: Bool { get }
+    /// Whether the group is removed once it has no offsets.
+    var isIdle: Bool { get }
+
+    /// Starts the timers, after the shard has loaded.
+    func wake()
+    /// Gives each member a full session timeout.
+    func restartSessions()
+    func sessionEnded(_ member: String)
+    func rebalanceTimedOut(_ member: String)
+    /// Writes tombstones for all its records.
+    func forget()
+
+    /// The offsets of such a topic neither expire nor can be deleted.
+    func reads(_ topic: String) -> Bool
+    func assignedTopics(in image: ClusterImage) -> Set<ExactText>
+    /// Offsets are retained from this time or from their commit, whichever is later. Nil: the members'
+    /// subscriptions are unknown, so no offset may be removed.
+    var retentionStart: Timestamp? { get }
+    func commitCheck(for request: OffsetCommitRequest, version: Int16) -> CommitCheck
+    func errorForOffsetFetch(by member: String, epoch: Int32, version: Int16) -> ErrorCode?
+}
+
+/// The error for committing one partition, if any.
+typealias CommitCheck = (_ topic: String, _ topicID: TopicID, _ partition: Int32) -> ErrorCode?
+
+extension Group {
+    var type: GroupType { Self.type }
+    var protocolType: String? { Self.type.rawValue }
+    var isIdle: Bool { isEmpty }
+
+    /// A share group's positions are with the share coordinator.
+    var storesOffsets: Bool { Self.type != .share }
+
+    var listed: ListGroupsResponse.ListedGroup {
+        var listed = ListGroupsResponse.ListedGroup()
+        (listed.groupId, listed.groupState) = (id, stateName)
+        (listed.protocolType, listed.groupType) = (protocolType ?? "", Self.type.rawValue)
+        return listed
+    }
+}
+
+extension GroupRefusal {
+    static func require(_ holds: Bool, _ message: @autoclosure () -> String) throws(GroupRefusal) {
+        if !holds { throw GroupRefusal(.invalidRequest, message()) }
+    }
+
+    static func unknownMember(_ member: String, of group: String) -> GroupRefusal {
+        GroupRefusal(.unknownMemberId, "Member \(member) is not a member of group \(group).")
+    }
+
+    static func fenced(_ type: GroupType, epoch: Int32, known: Int32) -> GroupRefusal {
+        GroupRefusal(
+            .fencedMemberEpoch,
+            "The \(type.rawValue) group member has a \(epoch < known ? "smaller" : "greater") member epoch (\(epoch)) "
+                + "than the one known by the group coordinator (\(known)). "
+                + "The member must abandon all its partitions and rejoin.")
+    }
+
+    static func full(_ type: GroupType, sizeMax: Int) -> GroupRefusal {
+        GroupRefusal(
+            .groupMaxSizeReached,
+            "The \(type.rawValue) group has reached its maximum capacity of \(sizeMax) members.")
+    }
+}
