@@ -9,14 +9,17 @@ extension ConsumerGroup {
     private static let classicProtocolType = "consumer"
 
     func join(_ request: JoinGroupRequest, _ caller: Caller, _ image: ClusterImage) -> JoinGroupResponse {
-        func refuse(_ code: ErrorCode, _ id: String? = nil) -> JoinGroupResponse { JoinGroupResponse(refusing: code, id ?? request.memberId, caller.version) }
+        func refuse(_ code: ErrorCode, _ id: String = "") -> JoinGroupResponse { JoinGroupResponse(refusing: code, id, caller.version) }
+        if desk.settings.consumer.migration == .disabled { return refuse(.inconsistentGroupProtocol) }
         let known = request.groupInstanceId.flatMap { instances[$0] }
         if members[request.memberId] == nil, known == nil, members.count >= desk.settings.consumer.sizeMax { return refuse(.groupMaxSizeReached) }
         let names = Set(request.protocols.map(\.name.exact))
         let others = members.values.filter { $0.id.exact != request.memberId.exact && $0.id.exact != known?.exact }.compactMap(\.classic)
-        guard request.protocolType == Self.classicProtocolType, let wish = request.protocols.first, let subscription = ConsumerSubscription(wish.metadata),
+        guard request.protocolType == Self.classicProtocolType, let wish = request.protocols.first,
             names.contains(where: { name in others.allSatisfy { $0.protocols.contains { $0.name.exact == name } } })
         else { return refuse(.inconsistentGroupProtocol) }
+        if request.memberId.isEmpty, request.groupInstanceId == nil, caller.version >= 4 { return refuse(.memberIdRequired, desk.newMemberID(caller.clientID)) }
+        guard let subscription = ConsumerSubscription(wish.metadata) else { return refuse(.inconsistentGroupProtocol) }
 
         var member: ConsumerMember
         if let instance = request.groupInstanceId, let known {
@@ -28,16 +31,14 @@ extension ConsumerGroup {
                 return refuse(.fencedInstanceId)
             }
         } else if request.memberId.isEmpty {
-            let id = desk.newMemberID(request.groupInstanceId ?? caller.clientID)
-            if request.groupInstanceId == nil, caller.version >= 4 { return refuse(.memberIdRequired, id) }
-            member = ConsumerMember(id: id)
+            member = ConsumerMember(id: desk.newMemberID(request.groupInstanceId ?? caller.clientID))
         } else if request.groupInstanceId != nil {
             return refuse(.unknownMemberId)
         } else {
             member = members[request.memberId] ?? ConsumerMember(id: request.memberId)
         }
         let isNew = members[member.id] == nil
-        (member.instanceID, member.rackID, member.clientID, member.host) = (request.groupInstanceId, subscription.rackID, caller.clientID, caller.host)
+        (member.instanceID, member.rackID, member.clientID, member.host) = (request.groupInstanceId ?? member.instanceID, subscription.rackID, caller.clientID, caller.host)
         (member.topics, member.pattern, member.assignor) = (Set(subscription.topics.map(\.exact)).sorted(), nil, nil)
         member.rebalanceTimeoutMs = request.rebalanceTimeoutMs < 0 ? request.sessionTimeoutMs : request.rebalanceTimeoutMs
         member.classic = ConsumerMember.Classic(sessionTimeoutMs: request.sessionTimeoutMs, protocols: request.protocols)
@@ -143,11 +144,7 @@ extension ConsumerGroup {
 
     /// Writes down all of it.
     func saveAll() {
-        var key = ConsumerGroupMetadataKey()
-        key.groupId = id
-        var value = ConsumerGroupMetadataValue()
-        (value.epoch, value.metadataHash) = (epoch, topicsHash)
-        desk.records.append(CoordinatorRecord(ConsumerGroupMetadataKey.recordType, key, value))
+        saveEpoch()
         saveAssignmentEpoch()
         for member in membersInOrder() {
             desk.records += [member.metadataRecord(id), member.assignmentRecord(id), ConsumerMember.targetRecord(id, member.id, targets[member.id] ?? PartitionSet())]

@@ -98,9 +98,13 @@ extension ConsumerGroup {
         let wantsOther = old == nil || old!.topics != member.topics || old!.pattern != member.pattern
         if old?.saysTheSame(as: member) != true { desk.records.append(member.metadataRecord(id)) }
         put(member)
-        if let pattern = member.pattern, patterns[pattern] == nil || lacksView(member) { desk.set(.patterns(group: id.exact), inMs: 1) }
+        if let pattern = member.pattern, wantsOther || patterns[pattern] == nil || lacksView(member) { desk.set(.patterns(group: id.exact), inMs: 1) }
         let haveTopicsChanged = lookAtTopics(in: image, again: wantsOther)
-        if wantsOther {
+        if old == nil, topics(of: member).isEmpty, !haveTopicsChanged {
+            // No assignment changes until its pattern is resolved. The group may be new.
+            saveEpoch()
+            saveAssignmentEpoch()
+        } else if wantsOther {
             raiseEpoch(because: cause)
         } else if haveTopicsChanged {
             raiseEpoch(because: "the metadata of subscribed topics changed")

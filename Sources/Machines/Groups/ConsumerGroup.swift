@@ -67,7 +67,7 @@ final class ConsumerGroup {
 
     func beginEpochs(at epoch: Int32) { (self.epoch, assignmentEpoch) = (epoch, epoch) }
 
-    private func saveEpoch() {
+    func saveEpoch() {
         var value = ConsumerGroupMetadataValue()
         (value.epoch, value.metadataHash) = (epoch, topicsHash)
         desk.records.append(CoordinatorRecord(ConsumerGroupMetadataKey.recordType, groupKey, value))

@@ -189,7 +189,7 @@ extension GroupShard {
                 var one = ConsumerGroupDescribeResponse.Member()
                 (one.memberId, one.instanceId, one.rackId, one.memberEpoch) = (member.id, member.instanceID, member.rackID, member.epoch)
                 (one.clientId, one.clientHost) = (member.clientID, member.host)
-                (one.subscribedTopicNames, one.subscribedTopicRegex) = (member.topics.map(\.text), member.pattern?.text)
+                (one.subscribedTopicNames, one.subscribedTopicRegex) = (member.topics.map(\.text), member.pattern?.text ?? "")
                 // The member may still be reading what it has to give up.
                 var held = member.assigned.set
                 member.revoking.forEach { topic, partition, _ in held.insert(topic, partition) }

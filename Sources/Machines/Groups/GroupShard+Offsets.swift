@@ -173,6 +173,10 @@ extension GroupShard {
             }
             return topic
         }
+        if version >= 10 {
+            // Kafka lists unknown topic ids last.
+            answer.topics = answer.topics.filter { image.topic($0.topicId) != nil } + answer.topics.filter { image.topic($0.topicId) == nil }
+        }
         return answer
     }
 

@@ -33,6 +33,8 @@ final class ShareGroup {
     private(set) var epoch: Int32 = 1
     private(set) var members: [ExactText: Member] = [:]
     private let desk: GroupDesk
+    /// The assignment that last raised the epoch. Other members that get the same one share that epoch.
+    private var lastAssignment: [TopicID: Int32] = [:]
 
     init(_ id: String, _ desk: GroupDesk) {
         self.id = id
@@ -74,9 +76,13 @@ final class ShareGroup {
             desk.records.append(metadataRecord(memberID, metadata))
         }
         if old?.assignment != member.assignment {
-            raiseEpoch(
-                because: old == nil ? "member \(memberID) joined" : "the topics of member \(memberID) changed"
-            )
+            if old == nil || member.epoch >= epoch || member.assignment != lastAssignment {
+                raiseEpoch(
+                    because: old == nil
+                        ? "member \(memberID) joined" : "the topics of member \(memberID) changed"
+                )
+                lastAssignment = member.assignment
+            }
             (member.previousEpoch, member.epoch) = (member.epoch, epoch)
             desk.records.append(assignmentRecord(memberID, member))
         }

@@ -7,6 +7,8 @@ package import Vocabulary
 
 /// ConsumerGroupDescribe (69): groups of the consumer protocol (KIP-848).
 package final class ConsumerGroupDescribeHandler: APIHandler {
+    private typealias Described = ConsumerGroupDescribeResponse.DescribedGroup
+
     private let groups: GroupCoordinator
 
     package init(groups: GroupCoordinator) { self.groups = groups }
@@ -25,14 +27,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
         return Route(request, items: \.groupIds, results: \.groups, .toCoordinator) {
             router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
         }
-        .afterMerge { response in
-            var budget = DescriptionBudget()
-            response.groups = response.groups.map { group in
-                budget.isSpent
-                    ? failure(of: group.groupId, DescriptionBudget.error)
-                    : budget.charge(group, version: version)
-            }
-        }
+        .afterMerge { $0.groups = Described.limited($0.groups, version: version) }
     }
 
     @_optimize(none)
@@ -40,7 +35,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
         to request: ConsumerGroupDescribeRequest, _ error: ErrorCode, version: Int16
     ) -> ConsumerGroupDescribeResponse {
         var response = ConsumerGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { failure(of: $0, error) }
+        response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
         return response
     }
 
@@ -48,60 +43,31 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
     package func handle(
         _ request: ConsumerGroupDescribeRequest, _ reply: Reply<ConsumerGroupDescribeResponse>
     ) {
-        let permissions = groups.permissions(for: reply.context)
-        var dependencies: [ShardState] = []
-        var budget = DescriptionBudget()
-        var response = ConsumerGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { group in
-            if group.isEmpty { return Self.failure(of: group, .invalidGroupId) }
-            if budget.isSpent { return Self.failure(of: group, DescriptionBudget.error) }
-            switch groups.runtime.shard(for: group, writes: false) {
-            case .failure(let error): return Self.failure(of: group, error)
-            case .success(let shard):
-                dependencies.append(shard.state(of: group))
-                var described = shard.machine.describeConsumers(group)
-                if let error = Self.denial(ofTopicsIn: described, permissions) {
-                    var result = Self.failure(of: group, error)
-                    result.errorMessage = "The group consumes topics that this principal may not describe."
-                    return result
-                }
-                if request.includeAuthorizedOperations, described.errorCode == 0 {
-                    described.authorizedOperations = permissions.operations(on: .group(group.exact))
-                }
-                if request.includeRebalances {
-                    described.rebalances = shard.machine.rebalances(of: group).map { rebalance in
-                        var entry = ConsumerGroupDescribeResponse.Rebalance()
-                        (entry.epoch, entry.time, entry.cause) = (
-                            rebalance.epoch, rebalance.at.milliseconds, rebalance.cause
-                        )
-                        return entry
-                    }
-                }
-                return budget.charge(described, version: reply.version)
+        guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }
+        let found = Described.collect(
+            request.groupIds, from: groups, for: reply.context,
+            includesOperations: request.includeAuthorizedOperations
+        ) { machine, group in
+            var described = machine.describeConsumers(group)
+            described.rebalances = (request.includeRebalances ? machine.rebalances(of: group) : []).map {
+                var entry = ConsumerGroupDescribeResponse.Rebalance()
+                (entry.epoch, entry.time, entry.cause) = ($0.epoch, $0.at.milliseconds, $0.cause)
+                return entry
             }
+            return described
         }
-        groups.runtime.respond(reply, response, after: dependencies)
+        var response = ConsumerGroupDescribeResponse()
+        response.groups = found.groups
+        groups.runtime.respond(reply, response, after: found.dependencies)
     }
+}
 
+extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
     /// The names of subscriptions count too, although Kafka checks only the assignments.
-    @_optimize(none)
-    private static func denial(
-        ofTopicsIn group: ConsumerGroupDescribeResponse.DescribedGroup, _ permissions: Permissions
-    ) -> ErrorCode? {
-        if permissions.isUnrestricted { return nil }
-        var names: Set<ExactText> = []
-        for member in group.members {
+    var topicNames: [String] {
+        members.flatMap { member -> [String] in
             let assigned = member.assignment.topicPartitions + member.targetAssignment.topicPartitions
-            names.formUnion((assigned.map(\.topicName) + member.subscribedTopicNames).map(\.exact))
+            return assigned.map(\.topicName) + member.subscribedTopicNames
         }
-        return permissions.denial(ofAny: names.sorted().map { Access(.describe, .topic($0)) })
-    }
-
-    private static func failure(of group: String, _ error: ErrorCode)
-        -> ConsumerGroupDescribeResponse.DescribedGroup
-    {
-        var result = ConsumerGroupDescribeResponse.DescribedGroup()
-        (result.groupId, result.errorCode) = (group, error.rawValue)
-        return result
     }
 }

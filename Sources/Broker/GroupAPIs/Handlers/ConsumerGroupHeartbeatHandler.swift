@@ -41,8 +41,8 @@ package final class ConsumerGroupHeartbeatHandler: APIHandler {
     package func handle(
         _ request: ConsumerGroupHeartbeatRequest, _ reply: Reply<ConsumerGroupHeartbeatResponse>
     ) {
-        if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         guard groups.supportsConsumerProtocol else { return reply.fail(.unsupportedVersion) }
+        if request.groupId.isEmpty { return reply.fail(.invalidGroupId) }
         let viewer = groups.topicViewer(for: reply.context)
         groups.update(request.groupId, request, reply) {
             $0.heartbeat(request, Caller(id: 0, reply.context), viewer: viewer)

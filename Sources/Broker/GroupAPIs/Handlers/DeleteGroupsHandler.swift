@@ -45,7 +45,6 @@ package final class DeleteGroupsHandler: APIHandler {
         var shareGroups: Set<ExactText> = []
         var response = DeleteGroupsResponse()
         response.results = request.groupsNames.uniqued { $0 }.map { group in
-            if group.isEmpty { return Self.result(of: group, .invalidGroupId) }
             switch groups.runtime.shard(for: group, writes: true) {
             case .failure(let error): return Self.result(of: group, error)
             case .success(let shard) where shard.machine.shares.contains(group):
