@@ -58,6 +58,8 @@ package enum APITable {
             .data { TxnOffsetCommitHandler(groups: $0.groups, verifier: $0.verifier) },
             .data { DescribeGroupsHandler(groups: $0.groups) },
             .data { ConsumerGroupDescribeHandler(groups: $0.groups) },
+            .data { StreamsGroupHeartbeatHandler(groups: $0.groups, dispatcher: $0.dispatcher) },
+            .data { StreamsGroupDescribeHandler(groups: $0.groups) },
             .data { ListGroupsHandler(groups: $0.groups) },
             .data { DeleteGroupsHandler(groups: $0.groups, shares: $0.shareGroups) },
 

@@ -34,6 +34,8 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     private var verifiedProducers: [Int32: VerifiedProducers] = [:]
     /// Run one at a time, so that slow patterns occupy one thread per loop. The first is running.
     private var patternLookUps: [(work: PatternWork, shard: Shard)] = []
+    private lazy var listsStreamsProtocol: Bool = loop.configs.list("group.coordinator.rebalance.protocols")
+        .contains { $0.lowercased() == "streams" }
     private var offsetMemoryWarning: RepeatedLine = RepeatedLine()
     private var memberMemoryWarning: RepeatedLine = RepeatedLine()
 
@@ -46,6 +48,8 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
     // MARK: - For the handlers
 
     var supportsConsumerProtocol: Bool { loop.topology.image.features[FeatureRange.groupVersion] ?? 0 >= 1 }
+
+    var supportsStreamsProtocol: Bool { listsStreamsProtocol && loop.topology.image.supportsStreamsGroups }
 
     func permissions(for context: RequestContext) -> Permissions { loop.permissions(for: context) }
 

@@ -25,6 +25,9 @@ extension GroupSettings {
         share.sessionTimeoutMs = Int32(clamping: number("group.share.session.timeout.ms", else: 45_000))
         share.heartbeatIntervalMs = Int32(clamping: number("group.share.heartbeat.interval.ms", else: 5000))
         share.sizeMax = Int(number("group.share.max.size", else: 200))
+        streams.read { Int32(clamping: configs.number("group.\($0)")) }
+        streams.standbyReplicasMax = Int32(clamping: configs.number("group.streams.max.standby.replicas"))
+        streams.sizeMax = Int(number("group.streams.max.size", else: .max))
         consumer.sizeMax = Int(number("group.consumer.max.size", else: .max))
         consumer.assignors = configs.list("group.consumer.assignors").map(Self.assignor)
         consumer.migration = configs.text("group.consumer.migration.policy").flatMap { .init(rawValue: $0.lowercased()) } ?? .bidirectional

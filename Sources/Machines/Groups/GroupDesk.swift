@@ -93,6 +93,8 @@ final class GroupDesk {
     @inline(never)
     func newMemberID(_ prefix: String) -> String { "\(prefix)-\(UUID128(high: chance.next(), low: chance.next()))" }
 
+    func randomEpoch() -> Int32 { Int32.random(in: 1 ... .max, using: &chance) }
+
     private static let historyMax = 10
 
     /// Another reason for the rebalance that was noted last: it is told once.
@@ -115,9 +117,11 @@ final class GroupDesk {
 
     /// Members learn what to let go of when they are next heard of: the sooner, the quicker partitions change hands. Where there are few, that costs nothing.
     func heartbeatIntervalMs(of group: String, isSettled: Bool) -> Int32 {
-        let most = consumerSettings(of: group).heartbeatIntervalMs
         // A group with an interval of its own gets that.
-        if image.config(ConfigResource(.group, group))["consumer.heartbeat.interval.ms"] != nil { return most }
+        image.number("consumer.heartbeat.interval.ms", ofGroup: group) ?? adaptiveIntervalMs(atMost: settings.consumer.heartbeatIntervalMs, isSettled: isSettled)
+    }
+
+    func adaptiveIntervalMs(atMost most: Int32, isSettled: Bool) -> Int32 {
         let least = settings.consumer.heartbeatIntervalMinMs
         return min(most, max(least, Int32(clamping: consumerCount * (isSettled ? Self.heartbeatMsPerMember : Self.urgentMsPerMember))))
     }

@@ -14,6 +14,7 @@ package struct GroupSettings: Sendable, Equatable {
 
     package var consumer = ConsumerGroupSettings()
     package var share = ShareGroups.Settings()
+    package var streams: StreamsSettings = StreamsSettings()
 
     package init() {}
 }

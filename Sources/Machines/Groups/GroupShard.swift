@@ -9,6 +9,7 @@ package final class GroupShard: CoordinatorMachine {
     let desk: GroupDesk
     let table: GroupTable
     package let shares: ShareGroups
+    package let streams: StreamsGroups
     var lookUps: [PatternLookUp] = []
     /// Groups whose patterns are being looked up.
     var lookingUp: Set<ExactText> = []
@@ -27,6 +28,7 @@ package final class GroupShard: CoordinatorMachine {
         desk = GroupDesk(settings, now: now, seed: seed)
         table = GroupTable(desk)
         shares = ShareGroups(desk, table)
+        streams = StreamsGroups(desk, table)
         self.image = image
         desk.image = image
     }
@@ -72,6 +74,7 @@ package final class GroupShard: CoordinatorMachine {
 
     package func replay(_ record: CoordinatorRecord) throws(WireError) {
         if try shares.replay(record) { return }
+        if try streams.replay(record) { return }
         switch try GroupEvent(record) {
         case .offset(let key, let value):
             let place = OffsetPlace(group: key.group, topic: TopicName.repaired(key.topic), partition: key.partition)

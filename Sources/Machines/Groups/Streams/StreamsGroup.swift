@@ -1,0 +1,302 @@
+import Coordinators
+import Messages
+import Metadata
+import Vocabulary
+import Wire
+
+/// The members of a Kafka Streams application, whose tasks the broker assigns (KIP-1071).
+///
+/// Epochs work as in `ConsumerGroup`. Stored state changes only in `apply`, both while loading and while running.
+final class StreamsGroup: Group {
+    static let type: GroupType = .streams
+
+    let id: String
+    let members: StreamsMembers
+    private let desk: GroupDesk
+    private(set) var topology: StreamsTopology = StreamsTopology()
+    private(set) var epoch: StreamsEpoch = StreamsEpoch()
+    private(set) var targetEpoch: Int32 = 1
+
+    private var cachedLayout: (layout: TaskLayout, offset: Offset)?
+    private var cachedEndpoints:
+        (directory: [StreamsGroupHeartbeatResponse.EndpointToPartitions], epoch: Int32) = ([], 0)
+    private var creation: InternalTopicCreation = InternalTopicCreation()
+    private var assignsNotBefore: Instant?
+    /// Holds until the group is empty.
+    private var shutdown: StreamsStatus?
+    private var emptySince: Timestamp
+
+    init(_ id: String, _ desk: GroupDesk) {
+        (self.id, self.desk, members, emptySince) = (id, desk, StreamsMembers(desk), desk.now.timestamp)
+        desk.metadataBytes += id.utf8.count + GroupDesk.groupBytes + topology.byteCount
+    }
+
+    deinit { desk.metadataBytes -= id.utf8.count + GroupDesk.groupBytes + topology.byteCount }
+
+    private var settings: StreamsSettings { desk.settings.streams.overridden(by: id, in: desk.image) }
+
+    var layout: TaskLayout {
+        let image = desk.image
+        if let (layout, offset) = cachedLayout,
+            offset == image.lastOffset || layout.topicsHash == image.hash(ofTopics: topology.topics)
+        {
+            cachedLayout?.offset = image.lastOffset
+            return layout
+        }
+        let layout = TaskLayout(topology, image)
+        cachedLayout = (layout, image.lastOffset)
+        members.topicsChanged()
+        return layout
+    }
+
+    /// Why the application cannot run.
+    var problems: [StreamsStatus] {
+        var problem = layout.problem
+        if problem?.code == .missingInternalTopics, let failure = creation.failure {
+            problem?.detail += " " + failure
+        }
+        return [problem, shutdown].compactMap { $0 }
+    }
+
+    var isEmpty: Bool { members.count == 0 }
+
+    var stateName: String {
+        if isEmpty { return "Empty" }
+        if layout.problem != nil { return "NotReady" }
+        if targetEpoch != epoch.number || epoch.topicsHash != layout.topicsHash { return "Assigning" }
+        return members.haveReached(targetEpoch) ? "Stable" : "Reconciling"
+    }
+
+    // MARK: - Records
+
+    func apply(_ record: StreamsRecord) {
+        func change(_ id: String, _ body: (inout StreamsMember) -> Void) {
+            var member = members[id] ?? StreamsMember(id: id)
+            body(&member)
+            members[id] = member
+        }
+        switch record {
+        case .epoch(let value): epoch = value ?? epoch
+        case .targetEpoch(let value): targetEpoch = value ?? targetEpoch
+        case .topology(let value):
+            let new = value ?? StreamsTopology()
+            desk.metadataBytes += new.byteCount - topology.byteCount
+            (topology, cachedLayout, creation) = (new, nil, InternalTopicCreation())
+        case .metadata(let id, let value?): change(id) { $0.metadata = value }
+        case .target(let id, let value?): change(id) { $0.target = value }
+        case .current(let id, let value?): change(id) { $0.current = value }
+        case .metadata(let id, nil): members[id] = nil
+        case .target(let id, nil): members[id]?.target = TaskSet()
+        case .current(let id, nil): members[id]?.current = StreamsMember.Assignment()
+        }
+    }
+
+    private func write(_ records: StreamsRecord...) {
+        for record in records {
+            desk.records.append(record.encoded(group: id))
+            apply(record)
+        }
+    }
+
+    func forget() { write(.targetEpoch(nil), .topology(nil), .epoch(nil)) }
+
+    /// Call it before writing the change, because a crash can lose the last records of a large write.
+    private func raiseEpoch(because cause: String) {
+        write(
+            .epoch(
+                StreamsEpoch(
+                    number: epoch.number % .max + 1, topicsHash: layout.topicsHash,
+                    standbyReplicas: settings.standbyReplicas)))
+        desk.note(id, epoch.number, cause + (layout.problem.map { ". " + $0.detail } ?? ""))
+    }
+
+    // MARK: - Membership
+
+    /// Stores a member's metadata, and assigns tasks if that is due.
+    /// - Parameter newTopology: only for an empty group.
+    func admit(_ member: StreamsMember, newTopology: StreamsTopology?) {
+        if isEmpty {
+            assignsNotBefore = desk.now.instant.adding(milliseconds: Int64(settings.initialDelayMs))
+        }
+        if let newTopology, newTopology != topology { write(.topology(newTopology)) }
+        let old = members[member.id]?.metadata
+        if old?.encoded(version: 0) != member.metadata.encoded(version: 0) {
+            raiseEpoch(because: "\(member.name) \(old == nil ? "joined" : "changed its metadata")")
+            write(.metadata(member: member.id, member.metadata))
+        } else if epoch.topicsHash != layout.topicsHash {
+            raiseEpoch(because: "the topology's topics changed")
+        } else if epoch.standbyReplicas != settings.standbyReplicas {
+            raiseEpoch(because: "the number of standby replicas changed")
+        }
+        if targetEpoch != epoch.number, desk.now.instant >= assignsNotBefore ?? desk.now.instant { assign() }
+        restartSession(of: member.id)
+    }
+
+    private func assign() {
+        let all = members.sorted
+        let eligible = all.filter { !isStale($0) }
+        let tasks = TaskAssignor.assign(
+            layout.subtopologies,
+            to: eligible.map { .init(process: $0.metadata.processId.exact, previous: $0.target) },
+            standbyReplicas: Int(epoch.standbyReplicas))
+        for (member, target) in Array(zip(eligible, tasks)) + all.filter(isStale).map({ ($0, TaskSet()) })
+        where member.target != target {
+            write(.target(member: member.id, target))
+        }
+        write(.targetEpoch(epoch.number))
+        // An empty assignment does not delay the first real one.
+        assignsNotBefore =
+            layout.problem == nil
+            ? desk.now.instant.adding(milliseconds: Int64(settings.assignmentIntervalMs)) : nil
+    }
+
+    private func isStale(_ member: StreamsMember) -> Bool { member.metadata.topologyEpoch < topology.epoch }
+
+    /// Moves an admitted member one step towards its target.
+    func reconcile(_ request: StreamsGroupHeartbeatRequest, owned: TaskSet?) -> StreamsGroupHeartbeatResponse
+    {
+        guard let member = members[request.memberId] else { invariantFailed("the member was not admitted") }
+        var next = member.reconciled(to: targetEpoch, owned: owned) {
+            members.isFree($0, asActive: $1, for: member)
+        }
+        if next.epoch != member.current.epoch { next.previousEpoch = request.memberEpoch }
+        if next != member.current {
+            write(.current(member: member.id, next))
+            restartRebalanceTimer(of: member.id)
+        }
+
+        var response = StreamsGroupHeartbeatResponse()
+        (response.memberId, response.memberEpoch) = (member.id, next.epoch)
+        response.heartbeatIntervalMs = heartbeatIntervalMs(
+            isSettled: next.state == .stable && next.epoch == epoch.number)
+        // A client reports its tasks after every failed request, so the last condition repairs a lost response.
+        if request.memberEpoch == 0 || next.assigned != member.current.assigned
+            || next.assigned != owned ?? next.assigned
+        {
+            (response.activeTasks, response.standbyTasks, response.warmupTasks) = (
+                next.assigned.active.lists(), next.assigned.standby.lists(), []
+            )
+        }
+        if isStale(member) {
+            // It was authorized for its own topics only.
+            let stale = StreamsStatus(
+                .staleTopology, "The member gets no tasks until it has topology epoch \(topology.epoch).")
+            response.status = [stale, shutdown].compactMap { $0?.encoded }
+            return response
+        }
+        response.status = problems.map(\.encoded)
+        if targetEpoch != epoch.number, next.assigned.isEmpty {
+            response.status?.append(
+                StreamsStatus(
+                    .assignmentDelayed, "The group is waiting for more members before it assigns tasks."
+                ).encoded)
+        }
+        response.endpointInformationEpoch = members.endpointsEpoch
+        if request.endpointInformationEpoch != members.endpointsEpoch {
+            if cachedEndpoints.epoch != members.endpointsEpoch {
+                cachedEndpoints = (
+                    QueryEndpoint.directory(of: members.sorted, topology, layout), members.endpointsEpoch
+                )
+            }
+            response.partitionsByUserEndpoint = cachedEndpoints.directory
+        }
+        return response
+    }
+
+    private func heartbeatIntervalMs(isSettled: Bool) -> Int32 {
+        // The Java client gives up on missing source topics after two intervals, and logs each status.
+        if layout.problem?.code == .missingSourceTopics || creation.failure != nil {
+            return settings.heartbeatIntervalMs
+        }
+        return desk.image.number("streams.heartbeat.interval.ms", ofGroup: id)
+            ?? desk.adaptiveIntervalMs(atMost: settings.heartbeatIntervalMs, isSettled: isSettled)
+    }
+
+    func requestShutdown(by member: StreamsMember) {
+        if shutdown != nil { return }
+        shutdown = StreamsStatus(
+            .shutdownApplication, "All instances must stop, at the request of \(member.name).")
+        desk.note(id, epoch.number, "\(member.name) requested the shutdown of the application")
+    }
+
+    func remove(_ memberID: String, because cause: String) {
+        guard let member = members[memberID] else { return }
+        raiseEpoch(because: "\(member.name) \(cause)")
+        write(
+            .current(member: memberID, nil), .target(member: memberID, nil), .metadata(member: memberID, nil))
+        desk.deadlines.cancel(.session(group: id.exact, member: memberID.exact))
+        restartRebalanceTimer(of: memberID)
+        if isEmpty { (emptySince, shutdown, cachedEndpoints) = (desk.now.timestamp, nil, ([], 0)) }
+    }
+
+    // MARK: - Internal topics
+
+    /// Only a member that knows the group's topology may start an attempt.
+    func beginTopicCreation(for member: StreamsMember, mayCreate: (String) -> Bool) -> CreateTopicsRequest? {
+        isStale(member)
+            ? nil : creation.begin(layout.missingTopics, at: desk.now.instant, mayCreate: mayCreate)
+    }
+
+    func endTopicCreation(with response: CreateTopicsResponse) {
+        creation.end(with: response, at: desk.now.instant)
+    }
+
+    // MARK: - Timers
+
+    func wake() {
+        restartSessions()
+        for member in members.sorted { restartRebalanceTimer(of: member.id) }
+    }
+
+    func restartSessions() { for member in members.sorted { restartSession(of: member.id) } }
+    func sessionEnded(_ member: String) { remove(member, because: Rebalance.sessionTimeout) }
+    func rebalanceTimedOut(_ member: String) { remove(member, because: Rebalance.rebalanceTimeout) }
+
+    private func restartSession(of member: String) {
+        desk.set(.session(group: id.exact, member: member.exact), inMs: settings.sessionTimeoutMs)
+    }
+
+    private func restartRebalanceTimer(of memberID: String) {
+        let timer = GroupTimer.owing(group: id.exact, member: memberID.exact)
+        guard let member = members[memberID], member.current.state == .revoking else {
+            return desk.deadlines.cancel(timer)
+        }
+        desk.set(timer, inMs: member.metadata.rebalanceTimeoutMs)
+    }
+
+    // MARK: - Offsets
+
+    var retentionStart: Timestamp? { isEmpty ? emptySince : 0 }
+
+    func reads(_ topic: String) -> Bool { !isEmpty && topology.reader(of: topic) != nil }
+
+    /// Also while the group is not ready, so that its lag shows that it is stalled.
+    func assignedTopics(in image: ClusterImage) -> Set<ExactText> {
+        isEmpty ? [] : Set(topology.subtopologies.flatMap(\.inputs).map(\.exact))
+    }
+
+    func commitCheck(for request: OffsetCommitRequest, version: Int16) -> CommitCheck {
+        let epoch = request.generationIdOrMemberEpoch
+        let current = members[request.memberId]?.current
+        return { [self] topic, _, partition in
+            guard let current else { return epoch < 0 && isEmpty ? nil : .unknownMemberId }
+            if version < 9 { return .unsupportedVersion }
+            if let task = topology.reader(of: topic).map({ TaskID(subtopology: $0.id, partition: partition) })
+            {
+                // A rebalance must not abort the transactions of tasks that stay (KIP-1251).
+                if let since = current.activeSince[task], since <= epoch, epoch <= current.epoch {
+                    return nil
+                }
+                if current.activeSince[task] == nil, members.hasActiveOwner(task) { return .staleMemberEpoch }
+            }
+            return epoch == current.epoch ? nil : .staleMemberEpoch
+        }
+    }
+
+    func errorForOffsetFetch(by member: String, epoch: Int32, version: Int16) -> ErrorCode? {
+        guard let current = members[member]?.current else {
+            return epoch < 0 && isEmpty ? nil : .unknownMemberId
+        }
+        return epoch == current.epoch ? nil : .staleMemberEpoch
+    }
+}

@@ -1,0 +1,144 @@
+import Coordinators
+import Messages
+import Vocabulary
+import Wire
+
+/// A record of a streams group, in Kafka's format. A nil value is a tombstone.
+enum StreamsRecord {
+    case epoch(StreamsEpoch?)
+    case topology(StreamsTopology?)
+    case targetEpoch(Int32?)
+    case metadata(member: String, StreamsGroupMemberMetadataValue?)
+    case target(member: String, TaskSet?)
+    case current(member: String, StreamsMember.Assignment?)
+
+    // All the keys have one of these two layouts.
+    private typealias GroupKey = StreamsGroupMetadataKey
+    private typealias MemberKey = StreamsGroupMemberMetadataKey
+
+    /// Nil for the records of offsets and of other groups.
+    init?(_ record: CoordinatorRecord) throws(WireError) {
+        var at = 0
+        let type = try readInt16(record.key.span.bytes, &at, "type")
+        func member() throws(WireError) -> String {
+            try MemberKey(record.key.span.bytes, &at, version: 0).memberId
+        }
+        switch type {
+        case StreamsGroupMetadataKey.recordType:
+            let value: StreamsGroupMetadataValue? = try record.decodedValue()
+            self = .epoch(value.map { StreamsEpoch($0) })
+        case StreamsGroupTopologyKey.recordType:
+            let value: StreamsGroupTopologyValue? = try record.decodedValue()
+            self = .topology(value.map { StreamsTopology($0) })
+        case StreamsGroupTargetAssignmentMetadataKey.recordType:
+            let value: StreamsGroupTargetAssignmentMetadataValue? = try record.decodedValue()
+            self = .targetEpoch(value?.assignmentEpoch)
+        case StreamsGroupMemberMetadataKey.recordType:
+            self = .metadata(member: try member(), try record.decodedValue())
+        case StreamsGroupTargetAssignmentMemberKey.recordType:
+            let value: StreamsGroupTargetAssignmentMemberValue? = try record.decodedValue()
+            self = .target(member: try member(), value.map { TaskSet($0.activeTasks, $0.standbyTasks) })
+        case StreamsGroupCurrentMemberAssignmentKey.recordType:
+            let value: StreamsGroupCurrentMemberAssignmentValue? = try record.decodedValue()
+            self = .current(member: try member(), value.map { StreamsMember.Assignment($0) })
+        default: return nil
+        }
+    }
+
+    func encoded(group: String) -> CoordinatorRecord {
+        var groupKey = GroupKey()
+        groupKey.groupId = group
+        func key(_ member: String) -> MemberKey {
+            var key = MemberKey()
+            (key.groupId, key.memberId) = (group, member)
+            return key
+        }
+        switch self {
+        case .epoch(let epoch):
+            return CoordinatorRecord(StreamsGroupMetadataKey.recordType, groupKey, epoch?.stored)
+        case .topology(let topology):
+            return CoordinatorRecord(StreamsGroupTopologyKey.recordType, groupKey, topology?.stored)
+        case .targetEpoch(let epoch):
+            let value = epoch.map {
+                var value = StreamsGroupTargetAssignmentMetadataValue()
+                value.assignmentEpoch = $0
+                return value
+            }
+            return CoordinatorRecord(StreamsGroupTargetAssignmentMetadataKey.recordType, groupKey, value)
+        case .metadata(let member, let value):
+            return CoordinatorRecord(StreamsGroupMemberMetadataKey.recordType, key(member), value)
+        case .target(let member, let tasks):
+            let value = tasks.map {
+                var value = StreamsGroupTargetAssignmentMemberValue()
+                (value.activeTasks, value.standbyTasks) = ($0.active.lists(), $0.standby.lists())
+                return value
+            }
+            return CoordinatorRecord(StreamsGroupTargetAssignmentMemberKey.recordType, key(member), value)
+        case .current(let member, let current):
+            return CoordinatorRecord(
+                StreamsGroupCurrentMemberAssignmentKey.recordType, key(member), current?.stored)
+        }
+    }
+}
+
+/// A group epoch, with the inputs of the assignment whose change starts the next one.
+struct StreamsEpoch {
+    var number: Int32 = 1
+    var topicsHash: Int64 = 0
+    var standbyReplicas: Int32 = 0
+}
+
+extension StreamsEpoch {
+    private static let standbyKey: String = "num.standby.replicas"
+
+    fileprivate init(_ value: StreamsGroupMetadataValue) {
+        let standbys = value.lastAssignmentConfigs?.first { $0.key == Self.standbyKey }
+        self.init(
+            number: value.epoch, topicsHash: value.metadataHash,
+            standbyReplicas: standbys.flatMap { Int32($0.value) } ?? 0)
+    }
+
+    fileprivate var stored: StreamsGroupMetadataValue {
+        var config = StreamsGroupMetadataValue.LastAssignmentConfig()
+        (config.key, config.value) = (Self.standbyKey, "\(standbyReplicas)")
+        var value = StreamsGroupMetadataValue()
+        (value.epoch, value.metadataHash, value.lastAssignmentConfigs) = (number, topicsHash, [config])
+        return value
+    }
+}
+
+extension StreamsMember.Assignment {
+    fileprivate typealias Stored = StreamsGroupCurrentMemberAssignmentValue
+
+    fileprivate init(_ value: Stored) {
+        self.init(
+            epoch: value.memberEpoch, previousEpoch: value.previousMemberEpoch,
+            state: State(rawValue: value.state) ?? .revoking,
+            assigned: TaskSet(value.activeTasks, value.standbyTasks),
+            revoking: TaskSet(value.activeTasksPendingRevocation, value.standbyTasksPendingRevocation))
+        for list in value.activeTasks + value.activeTasksPendingRevocation {
+            let epochs = list.assignmentEpochs ?? []
+            for (index, task) in list.tasks.enumerated() {
+                activeSince[task] = index < epochs.count ? epochs[index] : epoch
+            }
+        }
+    }
+
+    fileprivate var stored: Stored {
+        func withEpochs(_ lists: [Stored.TaskIds]) -> [Stored.TaskIds] {
+            lists.map {
+                var list = $0
+                list.assignmentEpochs = list.tasks.map { activeSince[$0] ?? epoch }
+                return list
+            }
+        }
+        var value = Stored()
+        (value.memberEpoch, value.previousMemberEpoch, value.state) = (epoch, previousEpoch, state.rawValue)
+        (value.activeTasks, value.standbyTasks) = (
+            withEpochs(assigned.active.lists()), assigned.standby.lists()
+        )
+        value.activeTasksPendingRevocation = withEpochs(revoking.active.lists())
+        value.standbyTasksPendingRevocation = revoking.standby.lists()
+        return value
+    }
+}

@@ -1,0 +1,25 @@
+import Messages
+
+/// A condition that a heartbeat response reports without failing.
+struct StreamsStatus: Error {
+    enum Code: Int8 {
+        case staleTopology, missingSourceTopics, incorrectlyPartitionedTopics, missingInternalTopics
+        case shutdownApplication, assignmentDelayed
+    }
+
+    let code: Code
+    var detail: String
+
+    init(_ code: Code, _ detail: String) { (self.code, self.detail) = (code, detail) }
+
+    var encoded: StreamsGroupHeartbeatResponse.Status {
+        var status = StreamsGroupHeartbeatResponse.Status()
+        (status.statusCode, status.statusDetail) = (code.rawValue, detail)
+        return status
+    }
+
+    /// The first few items, for a message.
+    static func list(_ items: [String]) -> String {
+        items.prefix(5).joined(separator: ", ") + (items.count > 5 ? " and \(items.count - 5) more" : "")
+    }
+}
