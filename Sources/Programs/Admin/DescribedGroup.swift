@@ -1,3 +1,4 @@
+package import JSONValues
 package import Messages
 package import Vocabulary
 import Wire
@@ -9,7 +10,25 @@ package struct DescribedGroup {
         package let instance: String?
         package let client: String
         package let host: String
-        package let partitions: [TopicPartition]
+        package fileprivate(set) var partitions: [TopicPartition]
+        /// Nil unless it is a thread of a Streams application.
+        package fileprivate(set) var streams: StreamsThread?
+    }
+
+    package struct StreamsThread {
+        package let process: String
+        package let endpoint: String?
+        /// Named as Kafka Streams logs them: SUBTOPOLOGY_PARTITION.
+        package let active: [String]
+        package let standby: [String]
+
+        package var json: JSON {
+            [
+                "processId": .string(process), "endpoint": endpoint.map(JSON.string) ?? .null,
+                "activeTasks": .array(active.map(JSON.string)),
+                "standbyTasks": .array(standby.map(JSON.string)),
+            ]
+        }
     }
 
     package let name: String
@@ -17,10 +36,52 @@ package struct DescribedGroup {
     package let state: String
     package let assignor: String
     package let epoch: Int32?
-    package let members: [Member]
+    package private(set) var members: [Member]
     package let rebalances: [(epoch: Int32, time: Int64, cause: String)]
+    /// Why a streams group cannot run.
+    package private(set) var problem: String?
+    /// The inputs of a streams group that has members, assigned or not.
+    private var inputs: [ExactText] = []
 
-    package var topicsRead: Set<ExactText> { Set(members.flatMap { $0.partitions.map(\.topic.exact) }) }
+    package var topicsRead: Set<ExactText> {
+        Set(members.flatMap { $0.partitions.map(\.topic.exact) } + inputs)
+    }
+
+    /// A task stands for one partition of each of its inputs, but some inputs may have fewer partitions.
+    package mutating func removeMissingPartitions(exists: (TopicPartition) -> Bool) {
+        for index in members.indices where members[index].streams != nil {
+            members[index].partitions.removeAll { !exists($0) }
+        }
+    }
+
+    package init(_ group: StreamsGroupDescribeResponse.DescribedGroup, withHistory: Bool) {
+        (name, type, state) = (group.groupId, "streams", group.groupState)
+        (assignor, epoch) = ("sticky", group.groupEpoch)
+        problem = group.problem.isEmpty ? nil : group.problem
+        rebalances = withHistory ? group.rebalances.map { ($0.epoch, $0.time, $0.cause) } : []
+        var topics: [ExactText: [String]] = [:]
+        for part in group.topology?.subtopologies ?? [] {
+            topics[part.subtopologyId] = part.sourceTopics + part.repartitionSourceTopics.map(\.name)
+        }
+        if !group.members.isEmpty { inputs = topics.values.joined().map(\.exact) }
+        func names(_ lists: [StreamsGroupDescribeResponse.TaskIds]) -> [String] {
+            lists.flatMap { list in list.partitions.map { "\(list.subtopologyId)_\($0)" } }
+        }
+        members = group.members.map { member in
+            let partitions = member.assignment.activeTasks.flatMap { list -> [TopicPartition] in
+                (topics[list.subtopologyId] ?? []).flatMap { topic in
+                    list.partitions.map { TopicPartition(topic: topic, partition: $0) }
+                }
+            }
+            return Member(
+                id: member.memberId, instance: member.instanceId, client: member.clientId,
+                host: member.clientHost, partitions: partitions,
+                streams: StreamsThread(
+                    process: member.processId, endpoint: member.userEndpoint.map { "\($0.host):\($0.port)" },
+                    active: names(member.assignment.activeTasks),
+                    standby: names(member.assignment.standbyTasks)))
+        }
+    }
 
     package init(_ group: ConsumerGroupDescribeResponse.DescribedGroup) {
         (name, type, state) = (group.groupId, "consumer", group.groupState)

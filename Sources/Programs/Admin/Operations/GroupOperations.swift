@@ -39,7 +39,7 @@ package struct GroupOperations {
         }.sorted { $0.id.exact < $1.id.exact }
     }
 
-    /// Classic and KIP-848 groups. Others get GROUP_ID_NOT_FOUND.
+    /// Classic, consumer and streams groups. Others get GROUP_ID_NOT_FOUND.
     package func describe(_ ids: [String], withHistory: Bool = false) throws -> Results<DescribedGroup> {
         var found: Results<DescribedGroup> = [:]
         var others: [String] = []
@@ -59,8 +59,20 @@ package struct GroupOperations {
             for group in newer.flatMap(\.groups) where ErrorCode.of(group.errorCode) != .unsupportedVersion {
                 found[group.groupId] = Self.result(DescribedGroup(group), group.errorCode, group.errorMessage)
             }
+            let rest = newer.flatMap(\.groups).filter {
+                [.groupIdNotFound, .unsupportedVersion].contains(ErrorCode.of($0.errorCode))
+            }
+            // The history comes with the reason why a group is not ready.
+            let streams = try query(rest.map(\.groupId), StreamsGroupDescribeRequest()) {
+                ($0.groupIds, $0.includeRebalances) = ($1, true)
+            }
+            for group in streams.flatMap(\.groups)
+            where ![.groupIdNotFound, .unsupportedVersion].contains(ErrorCode.of(group.errorCode)) {
+                found[group.groupId] = Self.result(
+                    DescribedGroup(group, withHistory: withHistory), group.errorCode, group.errorMessage)
+            }
         } catch ClientError.unsupported {
-            // Such a broker has only classic groups.
+            // Such a broker has only the older types.
         }
         return found
     }

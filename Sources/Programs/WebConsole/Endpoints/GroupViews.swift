@@ -51,14 +51,16 @@ struct GroupViews {
                 "type": .string(group.type), "state": .string(group.state),
                 "members": .of(group.members.count),
                 "assignor": .string(group.assignor), "epoch": .of(group.epoch),
-                "rebalances": .array(rebalances),
+                "rebalances": .array(rebalances), "problem": .of(group.problem),
             ])
         ).adding(Self.totals(of: positions, try GroupLags(positions, PartitionQueries(call))))
     }
 
     func members() throws -> JSON {
         let shareGroup = queries.hasCoordinators ? try queries.describeShareGroups([queries.id]) : [:]
-        let group = try (try? shareGroup[queries.id.exact]?.get()) ?? named().group
+        var group = try (try? shareGroup[queries.id.exact]?.get()) ?? named().group
+        let image = call.image
+        group.removeMissingPartitions { $0.partition < image.topic(named: $0.topic)?.partitionCount ?? 0 }
         return call.page(group.members, key: \.id, searching: { "\($0.id) \($0.client) \($0.host)" })
             .json { member in
                 let assignment = Dictionary(grouping: member.partitions, by: \.topic).sorted {
@@ -69,7 +71,7 @@ struct GroupViews {
                 return [
                     "id": .string(member.id), "instanceId": .of(member.instance),
                     "clientId": .string(member.client), "host": .string(member.host),
-                    "assignment": .array(assignment),
+                    "assignment": .array(assignment), "streams": member.streams?.json ?? .null,
                 ]
             }
     }
@@ -121,7 +123,7 @@ struct GroupViews {
     /// All partitions of the group's topics: one without a commit may be the one that nobody reads.
     private func positions(of group: DescribedGroup, _ committed: [TopicPartition: Int64]) -> [Position] {
         let image = call.image
-        let topics = Set(committed.keys.map(\.topic) + group.members.flatMap { $0.partitions.map(\.topic) })
+        let topics = Set(committed.keys.map(\.topic) + group.topicsRead.map(\.text))
         return topics.filter { call.allows(Access(.describe, topic: $0)) }.flatMap { name in
             (0..<(image.topic(named: name)?.partitionCount ?? 0)).map {
                 TopicPartition(topic: name, partition: $0)

@@ -26,12 +26,13 @@ struct GroupDescribe: ParsableCommand {
         let session = try GroupSession(connection)
         var failed = false
         for name in names {
-            guard let group = try session.describe(name, history: history) else {
+            guard var group = try session.describe(name, history: history) else {
                 failed = true
                 complain("error: \(try session.shareGroupProblem(name, instead: "describe") ?? groupProblem(name, .groupIdNotFound, nil))")
                 continue
             }
             let lags = try session.lag(of: try session.committed(name), topics: group.topicsRead)
+            group.removeMissingPartitions(exists: Set(lags.map(\.place)).contains)
             if json { print(asJSON(group, lags)) } else { show(group, lags) }
             PartitionLag.warnOfDeletedRecords(lags, group: name)
         }
@@ -41,6 +42,7 @@ struct GroupDescribe: ParsableCommand {
     private func show(_ group: DescribedGroup, _ lags: [PartitionLag]) {
         let how = [group.assignor.isEmpty ? nil : "assignor \(group.assignor)", group.epoch.map { "epoch \($0)" }].compactMap { $0 }
         print("\(group.name)  \(group.type)  \(group.state)  \(count(group.members.count, "member"))" + how.map { "  \($0)" }.joined())
+        if let problem = group.problem { print("  problem: \(problem)") }
         let owners = Dictionary(group.members.flatMap { member in member.partitions.map { ($0, member) } }) { first, _ in first }
         let known = Dictionary(uniqueKeysWithValues: lags.map { ($0.place, $0) })
         let places = Set(owners.keys).union(known.keys).sorted()
@@ -51,6 +53,10 @@ struct GroupDescribe: ParsableCommand {
             }
             printTable(rows, indent: 2)
         }
+        let threads = group.members.compactMap { member in
+            member.streams.map { [member.id, $0.process, $0.endpoint ?? "-"] + [$0.active, $0.standby].map { $0.isEmpty ? "-" : $0.joined(separator: ",") } }
+        }
+        if !threads.isEmpty { printTable([["member", "process", "endpoint", "active tasks", "standby tasks"]] + threads, indent: 2) }
         let idle = group.members.filter(\.partitions.isEmpty)
         if !idle.isEmpty { print("  without partitions: \(idle.map { $0.instance ?? $0.id }.joined(separator: ", "))") }
         if history {
@@ -65,11 +71,11 @@ struct GroupDescribe: ParsableCommand {
     private func asJSON(_ group: DescribedGroup, _ lags: [PartitionLag]) -> JSON {
         .object([
             ("group", .string(group.name)), ("type", .string(group.type)), ("state", .string(group.state)), ("assignor", .string(group.assignor)),
-            ("epoch", group.epoch.map { .int(Int64($0)) } ?? .null),
+            ("epoch", group.epoch.map { .int(Int64($0)) } ?? .null), ("problem", group.problem.map(JSON.string) ?? .null),
             ("members", .array(group.members.map { member in
                 .object([
                     ("member", .string(member.id)), ("instance", member.instance.map(JSON.string) ?? .null), ("client", .string(member.client)),
-                    ("host", .string(member.host)),
+                    ("host", .string(member.host)), ("streams", member.streams?.json ?? .null),
                     ("partitions", .array(member.partitions.map { .object([("topic", .string($0.topic)), ("partition", .int(Int64($0.partition)))]) })),
                 ])
             })),

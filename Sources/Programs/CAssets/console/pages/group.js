@@ -10,7 +10,7 @@ import { isOpen, opener } from "../ui/dialog.js";
 import { emptyState, placeholder, staleNotice } from "../ui/states.js";
 import { pagedList, table } from "../ui/table.js";
 import { tabs } from "../ui/tabs.js";
-import { name, pageHeader, stats, topicLink } from "../ui/widgets.js";
+import { name, notice, pageHeader, stats, topicLink } from "../ui/widgets.js";
 import { deleteGroupDialog, resetOffsetsDialog } from "./group-dialogs.js";
 import { groupState } from "./groups.js";
 import { assignmentList } from "./operations.js";
@@ -72,6 +72,22 @@ export function memberList(id) {
   });
 }
 
+function taskList(id) {
+  return pagedList({
+    label: "Tasks",
+    url: groupUrl(id, "/members"),
+    search: "Filter members",
+    columns: [
+      ["Client and process id", (member) => [h("span.strong", null, name(member.clientId)), h("p.hint.mono", null, name(member.streams?.processId ?? null))]],
+      ["Query endpoint", (member) => name(member.streams?.endpoint ?? null)],
+      ["Active tasks", (member) => name(member.streams?.activeTasks.join(", ") || null)],
+      ["Standby tasks", (member) => name(member.streams?.standbyTasks.join(", ") || null)],
+    ],
+    key: (member) => member.id,
+    empty: ["No tasks", "No instance of the application is running."],
+  });
+}
+
 function rebalanceList(rebalances) {
   if (!rebalances?.length) {
     return h("div.card", null, emptyState("No rebalances", "The history starts when the coordinator loads the group."));
@@ -103,6 +119,7 @@ export function groupPage(id) {
   return [
     header,
     staleNotice(resource),
+    group.problem && notice("warning", name(group.problem)),
     stats([
       { label: "Members", value: count(group.members) },
       { label: "Lag", value: count(group.lagRecords) },
@@ -115,6 +132,7 @@ export function groupPage(id) {
     tabs([
       { id: "offsets", label: "Offsets", isMetrics: true, view: () => offsetList(id) },
       { id: "members", label: "Members", view: () => memberList(id) },
+      ...(group.type === "streams" ? [{ id: "tasks", label: "Tasks", view: () => taskList(id) }] : []),
       { id: "rebalances", label: "Rebalances", view: () => rebalanceList(group.rebalances) },
     ]),
     isOpen("reset") && resetOffsetsDialog(group),
