@@ -17,6 +17,7 @@ from confluent_kafka import AcknowledgeType, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kazoo.security import make_acl
 
+import registry
 import tiering
 from administration import result
 from broker import eventually
@@ -34,6 +35,7 @@ NO_EXPIRY = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1}
 WITH_ACLS = {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
 CLOSING_LOGS = {"log.idle.close.min.replicas": 0, "log.flush.offset.checkpoint.interval.ms": 200}
 TIMESTAMP = 1_700_000_000_000
+VALIDATED = {"confluent.value.schema.validation": "true"}
 
 
 def records_of(cluster: Cluster, topic: str) -> list[list[Any]]:
@@ -225,6 +227,18 @@ def write_tiered(cluster: Cluster) -> None:
     tiering.wait_evicted(cluster, "tiered")
 
 
+def schemas_of(cluster: Cluster) -> list[Any]:
+    client = registry.Registry(int(cluster.servers[0].properties[registry.LISTENER].split(":")[1]))
+    return [[found[name] for name in ("subject", "version", "id", "schema")] for found in client.get("schemas")]
+
+
+def write_schemas(client: registry.Registry) -> None:
+    client.register("validated-value", registry.avro(n="int"))
+    client.register("validated-value", registry.avro(n="long"))
+    client.register("deleted", '{"type":"string"}', schemaType="JSON")
+    client.call("DELETE", "subjects/deleted")
+
+
 def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     """Fills the cluster, and returns the manifest."""
     configs = {"records": {"max.message.bytes": "500000"}, "trimmed": {}}
@@ -276,12 +290,14 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         cluster.commit("readers", "records", 7)
         write_transactions(cluster)
     tasks = write_queue(cluster) if level >= 6 else {}
+    if level >= 10:
+        cluster.create("validated", config=VALIDATED)
     cluster.wait_in_sync()
     return {
         "brokers": len(cluster.servers),
         "metadata.version": level,
         "controllers": controllers,
-        "configs": configs | ({"tasks": {}} if tasks else {}),
+        "configs": configs | ({"tasks": {}} if tasks else {}) | ({"validated": VALIDATED} if level >= 10 else {}),
         "records": {topic: records_of(cluster, topic) for topic in configs if topic not in tables},
         "tables": tables,
         "tasks": tasks,
@@ -309,7 +325,13 @@ def write_archive(archive: Path, program: Path, brokers: int, basic: bool, level
             server.program = str(program.resolve())
         try:
             manifest = cluster.directory / "manifest.json"
-            manifest.write_text(json.dumps(populate(cluster.start(), basic, level)))
+            contents = {}
+            if level >= 10:
+                write_schemas(registry.start(cluster)[0])
+                contents["schemas"] = schemas_of(cluster)
+            else:
+                cluster.start()
+            manifest.write_text(json.dumps(contents | populate(cluster, basic, level)))
             if level >= 8:
                 wait_for_closed_logs(cluster)
             cluster.stop() if clean else cluster.crash()

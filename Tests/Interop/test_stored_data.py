@@ -9,9 +9,11 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
+import registry
 from administration import result
 from broker import eventually, needletail
 from cluster import LATEST_VERSION
+from share_wire import call, error
 from share_workers import drain, share_consumer
 from stored_data import (
     ARCHIVES,
@@ -20,6 +22,7 @@ from stored_data import (
     RECORDED_PORTS,
     WITH_ACLS,
     records_of,
+    schemas_of,
     security_of,
     table_of,
     use_bucket,
@@ -41,7 +44,7 @@ def closed_recorded_ports():
 
 
 def check(cluster, manifest):
-    assert {name for name in cluster.topics() if not name.startswith("__")} == manifest["configs"].keys()
+    assert {name for name in cluster.topics() if not name.startswith("_")} == manifest["configs"].keys()
     admin = AdminClient(cluster.client_config())
     for topic, expected in manifest["configs"].items():
         found = result(admin.describe_configs([ConfigResource("topic", topic)]))
@@ -54,13 +57,15 @@ def check(cluster, manifest):
         assert cluster.committed(group, "records") == expected
     for server in cluster.servers:
         assert znodes_of(server.zookeeper) == manifest["znodes"]
+    if "schemas" in manifest:
+        assert schemas_of(cluster) == manifest["schemas"] != []
     if manifest.get("security"):
         assert security_of(cluster) == manifest["security"]
 
 
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
-    released |= {"07621c0", "2a81d94", "f99db34"}
+    released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
@@ -82,6 +87,9 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
         tar.extractall(cluster.directory)
     if "tiered" in manifest["records"]:
         use_bucket(cluster)
+    if "schemas" in manifest:
+        registry.enable(cluster.servers[0])
+        cluster.servers[0].properties["http.api.allow.anonymous"] = "true"
     cluster.formatted = True
     cluster.start().wait_in_sync()
     assert cluster.metadata_version() == manifest.get("metadata.version", 1)
@@ -90,6 +98,9 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
         Producer(cluster.client_config({"transactional.id": "stored"})).init_transactions(30)
     check(cluster, manifest)
 
+    if manifest.get("metadata.version", 1) < 11:
+        assert error(call(cluster.servers[0], "StreamsGroupHeartbeat", 0, groupId="g")) == "UNSUPPORTED_VERSION"
+
     # The registration of a stopped controller from that release would block the next level.
     for number in manifest.get("controllers", []):
         assert "is unregistered" in cluster.tool("cluster", "unregister", number)
@@ -97,6 +108,7 @@ def test_stored_data_opens_and_survives_finalizing(closed_recorded_ports, new_cl
     cluster.crash()
     cluster.start().wait_in_sync()
     assert cluster.metadata_version() == LATEST_VERSION
+    assert error(call(cluster.servers[0], "StreamsGroupHeartbeat", 0, groupId="")) == "INVALID_REQUEST"
     check(cluster, manifest)
 
     if tasks := manifest.get("tasks"):
