@@ -115,6 +115,7 @@ package struct OptionSetting {
         all["replicas"] = number(\.workload.kafka.replicas, min: 1)
         all["workers"] = number(\.workload.kafka.workers)
         all["transactors"] = number(\.workload.kafka.transactors)
+        all["streams"] = plain(\.workload.kafka.isStreams)
         all["classic"] = plain(\.workload.kafka.isClassic)
         all["idempotent"] = plain(\.workload.kafka.isIdempotent)
         all["pipelined"] = plain(\.workload.kafka.isPipelined)

@@ -120,7 +120,7 @@ package struct SimulationOptions: Sendable {
 
     /// For the message of a failed run.
     package var description: String {
-        "brokers \(brokers) with \(disks) disks each, voters \(voters), \(workload.clients) ZooKeeper clients, \(workload.kafka.clients) Kafka clients, \(workload.kafka.workers) \(workload.kafka.isClassic ? "classic " : "")workers, \(workload.kafka.transactors) transactors\(workload.kafka.isIdempotent ? workload.kafka.isPipelined ? " (idempotent, pipelined)" : " (idempotent)" : "")\(workload.kafka.isBalanced ? " (balanced)" : ""), faults "
+        "brokers \(brokers) with \(disks) disks each, voters \(voters), \(workload.clients) ZooKeeper clients, \(workload.kafka.clients) Kafka clients, \(workload.kafka.workers) \(workload.kafka.isClassic ? "classic " : workload.kafka.isStreams ? "streams " : "")workers, \(workload.kafka.transactors) transactors\(workload.kafka.isIdempotent ? workload.kafka.isPipelined ? " (idempotent, pipelined)" : " (idempotent)" : "")\(workload.kafka.isBalanced ? " (balanced)" : ""), faults "
             + (faults.kinds.isEmpty ? "none" : faults.kinds.map(\.rawValue).joined(separator: ","))
             + " every \(faults.gapMs) ms for \(faultyMs) ms, election timeout \(electionTimeoutMs) ms, snapshot after "
             + "\(snapshotBytes) bytes, latency \(network.latencyMicroseconds) us, syncs \(syncMicroseconds) us, cold reads \(coldReadPercent) %, window \(network.windowBytes) bytes"

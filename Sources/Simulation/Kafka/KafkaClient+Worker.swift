@@ -20,6 +20,7 @@ struct WorkerState {
     var hasNews = false
     /// An answer may have been lost, and with it partitions that it was given: it says all of itself, and is told all.
     var isUnsure = false
+    var thread: StreamsThread = StreamsThread()
 }
 
 /// It reads, writes and commits; dies and comes back; leaves, and joins again. The broker shares the partitions out (KIP-848), or in
@@ -59,7 +60,7 @@ extension KafkaClient {
         let lives = worker!.lives + 1
         // Its place is taken at once by what comes after it, and it is dead.
         if options.isClassic, worker!.instance != nil { workload.group.keeps([], worker!.member) }
-        worker = WorkerState(lives: lives, member: "worker-\(number)-\(lives)", instance: number % 2 == 0 ? "instance-\(number)" : nil)
+        worker = WorkerState(lives: lives, member: "worker-\(number)-\(lives)", instance: number % 2 == 0 && !options.isStreams ? "instance-\(number)" : nil)
         world.note(place, "joins as", text: worker!.member)
     }
 
@@ -104,7 +105,7 @@ extension KafkaClient {
         }
         (worker!.hasNews, worker!.isUnsure) = (false, false)
         worker!.nextHeartbeat = world.now.adding(milliseconds: 500)
-        ask(request, version: 1, at: coordinator) { answer in
+        sendHeartbeat(request, to: coordinator) { answer in
             guard self.worker!.member == member else { return }
             switch ErrorCode(rawValue: answer.errorCode) {
             case .some(.none): self.told(answer, askedAt: asked, by: coordinator)
@@ -117,6 +118,15 @@ extension KafkaClient {
                 self.world.note(self.place, "error:", text: "\(ErrorCode(rawValue: answer.errorCode).map { "\($0)" } ?? "\(answer.errorCode)")")
                 (self.worker!.coordinator, self.worker!.isUnsure) = (nil, true)
             }
+        }
+    }
+
+    private func sendHeartbeat(_ request: ConsumerGroupHeartbeatRequest, to coordinator: HostID, then: @escaping (ConsumerGroupHeartbeatResponse) -> Void) {
+        guard options.isStreams else { return ask(request, version: 1, at: coordinator) { then($0) } }
+        let streams = worker!.thread.request(
+            for: request, active: worker!.positions.keys.sorted(), process: number / 2, replicas: min(options.replicas, servers.count))
+        ask(streams, version: 0, at: coordinator) { response in
+            if self.worker!.member == request.memberId { then(self.worker!.thread.receive(response)) }
         }
     }
 
@@ -152,7 +162,7 @@ extension KafkaClient {
         workload.group.keeps([], worker!.member)
         beginLife()
         worker!.coordinator = coordinator
-        ask(request, version: 1, at: coordinator) { _ in }
+        sendHeartbeat(request, to: coordinator) { _ in }
     }
 
     // MARK: - Work

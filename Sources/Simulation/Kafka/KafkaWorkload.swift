@@ -80,6 +80,8 @@ package struct KafkaOptions: Sendable {
     package var transactors = 0
     /// They share its partitions out among themselves.
     package var isClassic = false
+    /// The workers are threads of a Streams application, two to a process.
+    package var isStreams: Bool = false { didSet { if isStreams { isClassic = false } } }
     /// Names that all of them create, change and delete.
     package var topics = 3
     /// Of each partition; no more than there are brokers.

@@ -71,6 +71,9 @@ enum SimulatedBroker {
             config.properties["group.consumer.session.timeout.ms"] = "\(GroupLedger.sessionMs)"
             config.properties["group.consumer.heartbeat.interval.ms"] = "500"
             config.properties["group.initial.rebalance.delay.ms"] = "500"
+            config.properties["group.streams.session.timeout.ms"] = "\(GroupLedger.sessionMs)"
+            config.properties["group.streams.initial.rebalance.delay.ms"] = "500"
+            config.properties["group.streams.num.standby.replicas"] = "1"
             // Coordinators read what compaction has left.
             config.properties["log.roll.ms"] = "3000"
             config.properties["log.cleaner.min.cleanable.ratio"] = "0.01"

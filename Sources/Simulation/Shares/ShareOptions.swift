@@ -130,9 +130,9 @@ extension SimulationOptions {
         (workload.clients, workload.pauseMs) = (min(workload.clients, 2), max(workload.pauseMs, 100))
     }
 
-    /// Share groups need the latest metadata.version, and `lateWitness` needs idle coordinators.
+    /// Share and streams groups need the latest metadata.version, and `lateWitness` needs idle coordinators.
     mutating func dropFaultsThatExcludeShares() {
-        guard workload.shares.isEnabled else { return }
+        guard workload.shares.isEnabled || workload.kafka.isStreams else { return }
         startsAtInitialVersion = false
         faults.operations.faults.removeAll { $0 == .upgrade || $0 == .lateWitness }
     }
