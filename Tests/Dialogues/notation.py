@@ -32,7 +32,11 @@ DEFAULTS = {
     "DescribeConfigs": dict(configurationKeys=None),
     "ShareFetch": dict(maxWaitMs=500, minBytes=1, maxRecords=500, batchSize=500),
 }
-JOINING = dict(rebalanceTimeoutMs=30000, topicPartitions=[])  # what a first ConsumerGroupHeartbeat must say
+# What a first heartbeat must say.
+JOINING = {
+    "ConsumerGroupHeartbeat": dict(rebalanceTimeoutMs=30000, topicPartitions=[]),
+    "StreamsGroupHeartbeat": dict(rebalanceTimeoutMs=30000, activeTasks=[], standbyTasks=[], warmupTasks=[]),
+}
 # Numbers that say something when they are 0: left out only when they are -1.
 TELLING = re.compile(r"(?i)(offset|partition|partitionIndex|partitionId|^index|epoch|watermark|nodeId|leaderId|brokerId|controllerId"
                      r"|generationId|port|lastSequence)$")
@@ -163,7 +167,7 @@ def tree_fields(rest: list[str]) -> dict:
 
 def read_values(message: Message, version: int, text: str, names: Names) -> dict:
     api, given = message.name.removesuffix("Request"), tree_fields(tokens(text))
-    defaults = DEFAULTS.get(api, {}) | (JOINING if api == "ConsumerGroupHeartbeat" and given.get("memberEpoch") == "0" else {})
+    defaults = DEFAULTS.get(api, {}) | (JOINING.get(api, {}) if given.get("memberEpoch") == "0" else {})
     return read_fields(message.fields, version, given, names, defaults)
 
 

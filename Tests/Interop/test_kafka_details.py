@@ -58,3 +58,19 @@ def test_a_throttle_rate_is_listed_only_while_it_is_set(new_cluster):
 def test_eligible_leader_replicas_cannot_be_turned_off(broker):
     update = {"feature": "eligible.leader.replicas.version", "maxVersionLevel": 0, "upgradeType": 2}
     assert error(call(broker, "UpdateFeatures", 2, featureUpdates=[update])) == "INVALID_UPDATE_VERSION"
+
+
+def test_the_empty_group_id_is_deleted_and_a_disabled_protocol_is_refused(new_cluster):
+    cluster = new_cluster(1, {"group.coordinator.rebalance.protocols": "classic,consumer"}).start()
+    server = cluster.servers[0]
+    cluster.create("t")
+    cluster.commit("other", "t", 0)
+    call(server, "OffsetCommit", 8, groupId="", topics=[{"name": "t", "partitions": [{"committedOffset": 1}]}])
+    for expected in ("NONE", "GROUP_ID_NOT_FOUND"):
+        assert error(call(server, "DeleteGroups", 2, groupsNames=[""])["results"][0]) == expected
+
+    off = [{"feature": "group.version", "maxVersionLevel": 0, "upgradeType": 2}]
+    assert error(call(server, "UpdateFeatures", 2, featureUpdates=off)) == "NONE"
+    eventually(lambda: error(call(server, "ConsumerGroupHeartbeat", 1)) == "UNSUPPORTED_VERSION")
+    for api in ("ConsumerGroupDescribe", "StreamsGroupDescribe"):
+        assert error(call(server, api, 0, groupIds=["other"])["groups"][0]) == "UNSUPPORTED_VERSION"

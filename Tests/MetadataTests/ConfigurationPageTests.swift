@@ -73,13 +73,12 @@ struct ConfigurationPageTests {
             names.formUnion(known.intersection(suffixes.map { "\(prefix).\($0)" }))
         }
         names.formUnion(["id", "secret"].map { "sasl.oauthbearer.client.credentials.client.\($0)" })
-        for name in names where name.hasPrefix("consumer.") {
-            let suffix = name.dropFirst("consumer.".count)
-            names.formUnion(["group.consumer.min.\(suffix)", "group.consumer.max.\(suffix)"])
-        }
-        for name in names where name.hasPrefix("share.") {
-            names.formUnion(
-                known.intersection(["min", "max"].map { "group.share.\($0)\(name.dropFirst(5))" }))
+        for kind in ["consumer", "share", "streams"] {
+            for name in names where name.hasPrefix("\(kind).") {
+                names.formUnion(
+                    known.intersection(
+                        ["min", "max"].map { "group.\(kind).\($0)\(name.dropFirst(kind.count))" }))
+            }
         }
         return names
     }

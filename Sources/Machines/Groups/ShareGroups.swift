@@ -220,7 +220,7 @@ package final class ShareGroups {
         var described = ShareGroupDescribeResponse.DescribedGroup()
         described.groupId = id
         do throws(GroupRefusal) {
-            let group = try existing(id)
+            let group = try table.existing(id, as: ShareGroup.self)
             (described.groupState, described.assignorName) = (group.stateName, "simple")
             (described.groupEpoch, described.assignmentEpoch) = (group.epoch, group.epoch)
             described.members = group.members.sorted { $0.key < $1.key }.map { memberID, member in

@@ -1,5 +1,10 @@
 // What one group of consumers may have of its own. Its defaults are the broker's `group.*`.
 extension ConfigCatalogue {
+    /// Controllers before `MetadataVersion.streamsGroups` reject any change to a resource that has one of these.
+    static let gatedStreamsConfigs: Set<String> = [
+        "streams.initial.rebalance.delay.ms", "streams.assignment.interval.ms", "streams.assignor.offload.enable", "consumer.assignor.offload.enable",
+    ]
+
     @_optimize(none)
     mutating func addGroupConfigs() {
         func addGroup(

@@ -135,6 +135,18 @@ extension AccessRule {
                 response.groups.map { ($0.groupId, $0.errorCode) }
             })
         rules.append(
+            .whole([.group(.read), .topic(.describe)], StreamsGroupHeartbeatRequest()) { request, _ in
+                var topology = StreamsGroupHeartbeatRequest.Topology()
+                topology.subtopologies = [filled(.init()) { $0.sourceTopics = ["a"] }]
+                (request.groupId, request.topology) = ("a", topology)
+            })
+        rules.append(
+            .each([.group(.describe)], StreamsGroupDescribeRequest()) { request, call in
+                request.groupIds = call.names
+            } results: { response, _ in
+                response.groups.map { ($0.groupId, $0.errorCode) }
+            })
+        rules.append(
             .each([.group(.delete)], DeleteGroupsRequest()) { request, call in
                 request.groupsNames = call.names
             } results: { response, _ in
