@@ -24,11 +24,44 @@ public class Perf {
 """
 
 
+class Broker:
+    """A broker's process, which can be killed and started again."""
+
+    def __init__(self, command: list[str | Path], environment: dict[str, str], log: Path, ready_line: str) -> None:
+        self._command, self._environment, self._log, self._ready_line = command, environment, log, ready_line
+        self._starts = 0
+        self.start()
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    def start(self) -> None:
+        with self._log.open("a") as out:
+            self._process = subprocess.Popen(self._command, stdout=out, stderr=out, env=self._environment)
+        self._starts += 1
+
+    def wait_until_ready(self) -> None:
+        deadline = time.monotonic() + 120
+        while (output := self._log.read_text()).count(self._ready_line) < self._starts:
+            if self._process.poll() is not None or time.monotonic() > deadline:
+                raise SystemExit(f"{self._command[0]} did not start:\n{output[-2000:]}")
+            time.sleep(0.005)
+
+    def kill(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+
 @dataclass(frozen=True)
 class Cluster:
-    pids: list[int]
+    brokers: list[Broker]
     bootstrap: str
     start_seconds: float
+
+    @property
+    def pids(self) -> list[int]:
+        return [broker.pid for broker in self.brokers]
 
     def cpu_seconds(self) -> float:
         """User and system time of the brokers, less that of a JVM's JIT compilers."""
@@ -113,22 +146,17 @@ def started(program: Path, brokers: int, directory: Path, extra: dict[str, str] 
     else:
         subprocess.run([program, "format", *files], check=True, stdout=subprocess.DEVNULL)
         start, ready = [program, "start"], "needletail ready"
-    processes: list[subprocess.Popen[bytes]] = []
+    running: list[Broker] = []
     try:
         began = time.monotonic()
         for file, environment in zip(files, environments, strict=True):
-            with file.with_suffix(".out").open("w") as out:
-                processes.append(subprocess.Popen([*start, file], stdout=out, stderr=out, env=environment))
-        for file, process in zip(files, processes, strict=True):
-            while ready not in (output := file.with_suffix(".out").read_text()):
-                if process.poll() is not None or time.monotonic() - began > 120:
-                    raise SystemExit(f"{program} did not start:\n{output[-2000:]}")
-                time.sleep(0.005)
-        yield Cluster([process.pid for process in processes], bootstrap, time.monotonic() - began)
+            running.append(Broker([*start, file], environment, file.with_suffix(".out"), ready))
+        for broker in running:
+            broker.wait_until_ready()
+        yield Cluster(running, bootstrap, time.monotonic() - began)
     finally:
-        for process in processes:
-            process.kill()
-            process.wait()
+        for broker in running:
+            broker.kill()
 
 
 class PerfTools:
