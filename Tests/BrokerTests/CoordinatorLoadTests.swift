@@ -67,6 +67,7 @@ struct CoordinatorLoadTests {
         begin()
         #expect(try begun() == nil)
         harness.releaseWork()
+        harness.advance(milliseconds: 5)
         #expect(try begun() == nil)
         harness.loops[0].deliver(.producerIDs(5000..<6000), now: harness.now)
         harness.settle()
@@ -77,19 +78,20 @@ struct CoordinatorLoadTests {
     @Test func `they are refused when it takes too long`() throws {
         begin()
         fetchOffsets([])
-        harness.advance(milliseconds: 299)
+        harness.advance(milliseconds: 1990)
         #expect(try begun() == nil)
-        harness.advance(milliseconds: 2)
+        harness.advance(milliseconds: 15)
         #expect(try begun() == .coordinatorLoadInProgress)
     }
 
     @Test func `one that names many groups waits, and is refused, as a whole`() throws {
         fetchOffsets((0..<1000).map { "g\($0)" })
         #expect(try fetched() == nil)
-        harness.advance(milliseconds: 301)
+        harness.advance(milliseconds: 2001)
         #expect(try fetched() == Array(repeating: .coordinatorLoadInProgress, count: 1000))
         fetchOffsets(["g"])
         harness.releaseWork()
+        harness.advance(milliseconds: 5)
         #expect(try fetched() == [ErrorCode.none])
     }
 
@@ -100,7 +102,7 @@ struct CoordinatorLoadTests {
         (away.leaderEpoch, away.partitionEpoch) = (1, 1)
         _ = topic.partitions[0]!.become(away, on: harness.broker.config.nodeID)
         harness.broker.topology.update { _ in }
-        harness.advance(milliseconds: 1)
+        harness.advance(milliseconds: 5)
         #expect(try begun() == .notCoordinator)
     }
 }

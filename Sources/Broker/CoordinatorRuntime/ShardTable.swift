@@ -80,6 +80,7 @@ final class ShardTable<Machine: CoordinatorMachine> {
         let index = shard.index
         shards[index] = nil
         shard.log.isCurrent = false
+        shard.partition.shardStatus.noteUnloaded(at: loop.now)
         if let reloadAfterMs {
             backingOff.insert(index)
             loop.timers.schedule(at: loop.now.adding(milliseconds: reloadAfterMs)) { [unowned self] in
@@ -105,6 +106,7 @@ final class ShardTable<Machine: CoordinatorMachine> {
         guard shard.log.isCurrent else { return }
         let fields = shard.partition.id.logFields + [("leader.epoch", "\(shard.epoch)")]
         if load.isStale { return unload(shard, reloadAfterMs: Self.staleRetryMs) }
+        shard.partition.shardStatus.noteLoadEnded(in: shard.epoch)
         if let problem = load.problem {
             if let attempts = loadErrors[shard.index, default: RepeatedLine()].occurred(at: loop.now) {
                 loop.turn.log(
@@ -123,6 +125,7 @@ final class ShardTable<Machine: CoordinatorMachine> {
         // The previous leader's records may not be committed yet.
         shard.noteAppend(upTo: shard.partition.reader?.endOffset ?? 0, keys: nil)
         shard.isLoaded = true
+        shard.partition.shardStatus.noteLoaded()
         if load.recordCount > 0 {
             let message =
                 switch kind {

@@ -23,6 +23,7 @@ package final class Partition: Sendable {
     /// The data loop that was last told to fetch it, or -1.
     let fetcherIndex = Atomic<Int8>(-1)
     let topicTraffic = AtomicLazyReference<TrafficCounters>()
+    let lazyShardStatus: AtomicLazyReference<ShardStatus> = AtomicLazyReference()
 
     /// A replica that has no part yet: `become` gives it one.
     ///

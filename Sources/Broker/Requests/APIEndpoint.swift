@@ -23,6 +23,7 @@ struct EndpointServices {
     let loop: LoopEnvironment
     let responder: Responder
     let peers: PeerConnections
+    let coordinatorWaits: CoordinatorWaits
     let auditLimit: FailedChangeLimit = FailedChangeLimit()
 }
 
@@ -83,7 +84,7 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
                 return Handler.reply(to: request, context, by: services.responder).fail(error)
             }
         }
-        let otherLoop = route(request, context) { Array(body[..<at]) }
+        let otherLoop = route(request, context, from: connection) { Array(body[..<at]) }
         connection.client.affinity.noteRequest(to: otherLoop)
         connection.targetLoop = connection.client.affinity.target
     }
@@ -91,16 +92,22 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
     func post(_ body: [UInt8], _ context: RequestContext) {
         var at = 0
         do throws(WireError) {
-            _ = route(try Request(body.span.bytes, &at, version: context.version), context) { body }
+            let request = try Request(body.span.bytes, &at, version: context.version)
+            _ = route(request, context, from: nil) { body }
         } catch {
             invariantFailed("an internal \(Request.self) does not decode: \(error)")
         }
     }
 
     /// - Returns: the other data loop, if the whole request went to one.
-    private func route(_ request: Request, _ context: RequestContext, body: () -> [UInt8]) -> LoopID? {
-        let route = Handler.route(request, with: Router(loop: services.loop, context: context))
-        if let error = route.rejection {
+    private func route(
+        _ request: Request, _ context: RequestContext, from connection: BrokerConnection?, body: () -> [UInt8]
+    ) -> LoopID? {
+        let waits = services.coordinatorWaits
+        let route = Handler.route(request, with: Router(loop: services.loop, context: context, waits: waits))
+        if let shard = waits.takeAwaited(), let connection {
+            delay(request, context, from: connection, body: body(), for: shard)
+        } else if let error = route.rejection {
             Handler.reply(to: request, context, by: services.responder).fail(error)
         } else if let split = route.split {
             send(request, context, in: split, route.forwarding)
@@ -136,7 +143,21 @@ final class RoutingEndpoint<Handler: APIHandler>: APIEndpoint {
     }
 
     // This class is not specialized, and a function looks up the metadata of its generic locals on entry. Inlined,
-    // the next two would add their lookups to every request.
+    // the next three would add their lookups to every request.
+
+    @inline(never)
+    private func delay(
+        _ request: Request, _ context: RequestContext, from connection: BrokerConnection, body: [UInt8],
+        for shard: CoordinatorWaits.Shard
+    ) {
+        services.coordinatorWaits.wait(for: shard, context, requestBytes: body.count) { [unowned self] in
+            // It could undo what the client has sent on a new connection since.
+            if connection.isClosed {
+                return Handler.reply(to: request, context, by: services.responder).fail(.notCoordinator)
+            }
+            _ = route(request, context, from: connection) { body }
+        }
+    }
 
     @inline(never)
     private func send(

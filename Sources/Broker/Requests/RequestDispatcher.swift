@@ -18,7 +18,8 @@ package final class RequestDispatcher {
         self.loop = loop
         self.connections = connections
         let responder = Responder(turn: loop.turn, connections: connections)
-        services = EndpointServices(loop: loop, responder: responder, peers: peers)
+        services = EndpointServices(
+            loop: loop, responder: responder, peers: peers, coordinatorWaits: CoordinatorWaits(loop: loop))
         local = LocalHandlers(responder: responder)
     }
 

@@ -34,8 +34,10 @@ package struct Router {
     private let loop: LoopEnvironment
     package let context: RequestContext
     private let forwards: Bool
+    private let waits: CoordinatorWaits
 
-    init(loop: LoopEnvironment, context: RequestContext) {
+    init(loop: LoopEnvironment, context: RequestContext, waits: CoordinatorWaits) {
+        self.waits = waits
         self.loop = loop
         self.context = context
         forwards = loop.routes.forwards(for: context.origin)
@@ -86,13 +88,17 @@ package struct Router {
     }
 
     package func coordinator(_ kind: CoordinatorKind, of key: String) -> Destination {
-        guard forwards || loop.loopCount > 1, let count = partitionCount(of: kind) else { return .here }
+        guard let count = partitionCount(of: kind) else {
+            waits.require(.init(kind: kind, index: nil), for: context)
+            return .here
+        }
         return coordinator(kind, partition: CoordinatorKind.partition(of: key, count: count))
     }
 
     package func coordinator(_ kind: CoordinatorKind, partition index: Int32) -> Destination {
         let leader = leader(ofTopic: kind.topic, partition: index)
         guard leader == .here, index >= 0 else { return leader }
+        waits.require(.init(kind: kind, index: index), for: context)
         return destination(CoordinatorKind.loop(ofPartition: index, loopCount: loop.loopCount))
     }
 
@@ -101,6 +107,9 @@ package struct Router {
     package func allCoordinators(_ kind: CoordinatorKind) -> [Destination] {
         if let intendedBroker, intendedBroker != .here { return [intendedBroker] }
         let count = partitionCount(of: kind) ?? 0
+        for case let partition? in loop.topic(of: kind)?.partitions ?? [] where partition.isLed {
+            waits.require(.init(kind: kind, index: partition.id.partition), for: context)
+        }
         var all = (0..<max(1, min(Int(count), loop.loopCount))).map { destination(LoopID($0)) }
         if isBrokerAmbiguous {
             all += Set((0..<count).map { leader(ofTopic: kind.topic, partition: $0) }).subtracting([.here])
