@@ -40,6 +40,8 @@ package final class TransactionCoordinator: CoordinatorDelegate {
     package private(set) lazy var commitHold: CommitHold = CommitHold(
         loop: loop, runtime: runtime, markers: markers)
     private let producerIDs: ProducerIDs = ProducerIDs()
+    /// A loop without transactions reserves no block.
+    private var needsProducerIDs: Bool = false
     private var isRequestingProducerIDs: Bool = false
     /// By caller id.
     private var pending: [UInt64: (request: Pending, shard: Int32)] = [:]
@@ -71,6 +73,7 @@ package final class TransactionCoordinator: CoordinatorDelegate {
 
     func initProducer(_ id: String, _ request: InitProducerIdRequest, _ reply: Reply<InitProducerIdResponse>)
     {
+        needsProducerIDs = true
         if image.hasLeftBehind(producerIDs: producerIDs.unused) { producerIDs.refill(0..<0) }
         update(id, request, reply) { [unowned self] shard in
             shard.machine.begin(
@@ -151,7 +154,8 @@ package final class TransactionCoordinator: CoordinatorDelegate {
                 complete(request, answer.message, shard)
             }
         }
-        if producerIDs.count < Self.producerIDsMin, !isRequestingProducerIDs {
+        if !machine.transactions.isEmpty { needsProducerIDs = true }
+        if needsProducerIDs, producerIDs.count < Self.producerIDsMin, !isRequestingProducerIDs {
             isRequestingProducerIDs = true
             loop.post(.control(.producerIDsWanted(loop.id)))
         }
