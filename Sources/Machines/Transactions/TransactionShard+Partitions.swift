@@ -1,7 +1,7 @@
 package import Coordinators
 import HashTreeCollections
 package import Messages
-import Metadata
+package import Metadata
 package import Vocabulary
 
 /// Partitions that a transaction is to cover, or is asked whether it does.
@@ -51,6 +51,16 @@ package struct Addition: Sendable {
     }
 
     package func answer(_ code: ErrorCode) -> AddPartitionsToTxnResponse { answer { _ in { _ in code } } }
+
+    /// Nil if all partitions exist. Otherwise none is added.
+    package func rejectionOfUnknownPartitions(in image: ClusterImage) -> AddPartitionsToTxnResponse? {
+        func indexes(of name: String) -> Range<Int32> { 0..<(image.topic(named: name)?.partitionCount ?? 0) }
+        if topics.allSatisfy({ $0.partitions.allSatisfy(indexes(of: $0.name).contains) }) { return nil }
+        return answer { name in
+            let range = indexes(of: name)
+            return { range.contains($0) ? .operationNotAttempted : .unknownTopicOrPartition }
+        }
+    }
 }
 
 /// AddPartitionsToTxn, AddOffsetsToTxn, and what leaders ask before they take a transaction's first records. Source: KIP-98, KIP-890.
@@ -62,17 +72,7 @@ extension TransactionShard {
         // A request may name each as often as it likes.
         var wanted: [ExactText: Set<Int32>] = [:]
         for topic in addition.topics { wanted[topic.name, default: []].formUnion(topic.partitions) }
-        let counts = wanted.keys.reduce(into: [ExactText: Int32]()) { $0[$1] = image.topic(named: $1.text)?.partitionCount ?? 0 }
-        let areKnown = wanted.allSatisfy { name, partitions in
-            let range = 0..<counts[name]!
-            return partitions.allSatisfy(range.contains)
-        }
-        guard areKnown else {
-            return addition.answer { name in
-                let range = 0..<counts[name]!
-                return { range.contains($0) ? .operationNotAttempted : .unknownTopicOrPartition }
-            }
-        }
+        if let response = addition.rejectionOfUnknownPartitions(in: image) { return response }
         guard !addition.id.isEmpty else { return addition.answer(.invalidRequest) }
         guard var known = self.current(addition.id) else { return addition.answer(.invalidProducerIdMapping) }
         let current = known.successor

@@ -47,7 +47,9 @@ package final class AddPartitionsToTxnHandler: APIHandler {
     package func handle(_ request: AddPartitionsToTxnRequest, _ reply: Reply<AddPartitionsToTxnResponse>) {
         guard reply.version >= 4 else {
             if let denied = denial(of: request, reply.context) { return reply.send(denied) }
-            return transactions.add(Addition(request), request, reply, response: Self.singleForm)
+            let addition = Addition(request)
+            if let rejection = rejection(of: addition) { return reply.send(Self.singleForm(rejection)) }
+            return transactions.add(addition, request, reply, response: Self.singleForm)
         }
         let runtime = transactions.runtime
         var response = AddPartitionsToTxnResponse()
@@ -65,7 +67,7 @@ package final class AddPartitionsToTxnHandler: APIHandler {
             addition.mayWait = reply.context.origin.kind == .local
             switch runtime.shard(for: addition.id, writes: true) {
             case .failure(let error):
-                response.resultsByTransaction[index] = addition.result(error)
+                response.resultsByTransaction[index] = rejection(of: addition) ?? addition.result(error)
                 partEnded(in: runtime)
             case .success(let shard):
                 if !changed.contains(where: { $0 === shard }) { changed.append(shard) }
@@ -78,6 +80,11 @@ package final class AddPartitionsToTxnHandler: APIHandler {
         }
         for shard in changed { runtime.flush(shard) }
         partEnded(in: runtime)
+    }
+
+    /// Any broker reports unknown partitions, not only the coordinator.
+    private func rejection(of addition: Addition) -> AdditionResult? {
+        addition.rejectionOfUnknownPartitions(in: transactions.image)?.resultsByTransaction[0]
     }
 
     /// If one topic is denied, none is added. Clients may not add internal topics.
