@@ -5,6 +5,8 @@ package final class FetchSessionSlots: Sendable {
     /// Slots beyond the limit, so that consumers cannot crowd out replication. Any client may claim to be a follower.
     package static let followerReserve: Int = 4096
 
+    /// Holds the `FetchSessionDirectory`.
+    package let directory: SharedSlot = SharedSlot()
     private let limit: Int
     private let used: Atomic<Int> = Atomic(0)
 

@@ -59,6 +59,15 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         if fetch.replicaID != -1, authorizer?.mayActAsReplica(request.context) == false {
             return deny(request, fetch, .topicAuthorizationFailed)
         }
+        let owner = request.context.origin.principal
+        guard let release = sessions.claim(fetch.sessionID, of: owner) else { return begin(request, fetch) }
+        let parsed = request.moved(to: UnsafeMutableRawBufferPointer(start: nil, count: 0))
+        sessions.move(fetch.sessionID, of: owner, by: release) { [unowned self] in
+            if !parsed.connection.isClosed { begin(parsed, fetch) }
+        }
+    }
+
+    private func begin(_ request: InPlaceRequest, _ fetch: FetchRequestFrame) {
         let follower = fetch.replicaID >= 0 ? BrokerID(fetch.replicaID) : nil
         let session: FetchSession?
         do throws(ErrorCode) {
@@ -161,7 +170,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
     private func respond(to wait: FetchWait, _ found: FetchFound) {
         end(wait)
         // A session keeps watching its idle partitions between requests.
-        if wait.sessionID != 0 { watches.watch(found, of: wait.set) }
+        if wait.set.isInSession { watches.watch(found, of: wait.set) }
         var parts = found.parts
         if wait.forwarded.hasResponse { parts += wait.forwarded.parts(of: wait) }
         responder.respond(to: wait, with: wait.isIncremental ? parts : complete(parts, of: wait))
@@ -184,7 +193,7 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         loop.timers.cancel(wait.recheck.take())
         if wait.set.wait === wait { wait.set.wait = nil }
         if wait.connection.client.delayedRequest === wait { wait.connection.client.delayedRequest = nil }
-        if wait.sessionID == 0 {
+        if !wait.set.isInSession {
             watches.removeAll(of: wait.set)
         } else {
             wait.forwarded.requeue(in: wait.set)

@@ -3,8 +3,7 @@ import Vocabulary
 
 /// What a consumer fetches, remembered between its requests, so that each names only what changed (KIP-227).
 ///
-/// Confined to one loop; a client that comes back on another loop's connection is told to begin anew, which every client does
-/// by itself.
+/// Confined to one loop. Another loop can take it over as a `MovedFetchSession`.
 final class FetchSession {
     let id: Int32
     /// No other principal may use or close the session.
@@ -89,6 +88,14 @@ struct FetchSessionCache {
         guard slots.isFull else { return [] }
         let unused = sessions.values.filter { now - $0.lastUsed > Self.evictableAfterNanoseconds }
         return unused.map(\.id).sorted().compactMap { remove($0) }
+    }
+
+    /// Takes a consumer's session from another loop.
+    /// - Returns: false if there is no room for it.
+    mutating func adopt(_ session: FetchSession) -> Bool {
+        guard sessions[session.id] == nil, slots.take(forFollower: false) else { return false }
+        sessions[session.id] = session
+        return hasRoom(for: session)
     }
 
     /// - Returns: nil when all slots are in use; the client is then answered in full each time.

@@ -11,6 +11,7 @@ final class FetchSessions {
 
     private let loop: LoopEnvironment
     private let watches: FetchWatches
+    private let directory: FetchSessionDirectory
     private var cache: FetchSessionCache
     private var isEvictionScheduled: Bool = false
 
@@ -18,6 +19,28 @@ final class FetchSessions {
         self.loop = loop
         self.watches = watches
         cache = FetchSessionCache(slots: loop.broker.fetchSessionSlots)
+        directory = loop.broker.fetchSessionSlots.directory.get { FetchSessionDirectory() }
+    }
+
+    /// Nil unless another loop has the session. The caller must pass the result to `move`.
+    func claim(_ id: Int32, of owner: Principal) -> FetchSessionDirectory.Release? {
+        id == 0 || cache.session(id) != nil ? nil : directory.take(id, of: owner)
+    }
+
+    /// Brings a session to this loop. It is lost if there is no room.
+    func move(
+        _ id: Int32, of owner: Principal, by release: FetchSessionDirectory.Release,
+        completion: @escaping () -> Void
+    ) {
+        let adopt = LoopCallback<MovedFetchSession?>(on: loop.id) { [unowned self] moved in
+            defer { completion() }
+            guard let moved else { return }
+            let session = FetchSession(
+                id: id, owner: owner, usesIDs: moved.usesIDs, follower: nil, now: loop.now)
+            moved.restore(into: session)
+            if cache.adopt(session) { register(session) }
+        }
+        loop.post(release.mail(adopt))
     }
 
     /// - Returns: the request's session with its changes applied, or nil if it has none.
@@ -51,7 +74,7 @@ final class FetchSessions {
         }
         guard cache.hasRoom(for: session) else {
             // The client starts again, and continues without a session.
-            watches.removeAll(of: session.set)
+            discard(session)
             throw .fetchSessionIdNotFound
         }
         guard session.set.isEmpty else { return session }
@@ -66,7 +89,7 @@ final class FetchSessions {
             let brokers = loop.topology.image.brokers
             for id in cache.abandoned(currentEpoch: { brokers[$0]?.epoch }) { close(id) }
         }
-        if let evicted = cache.evict(now: loop.now) { watches.removeAll(of: evicted.set) }
+        if let evicted = cache.evict(now: loop.now) { discard(evicted) }
         let now = loop.now
         guard
             let session = cache.create(
@@ -74,21 +97,42 @@ final class FetchSessions {
         else { return nil }
         session.replicaEpoch = request.replicaEpoch
         for partition in request.partitions { _ = session.set.set(partition) }
+        guard cache.hasRoom(for: session) else { return nil }
+        register(session)
+        return session
+    }
+
+    private func register(_ session: FetchSession) {
+        session.set.isInSession = true
         scheduleEviction()
-        return cache.hasRoom(for: session) ? session : nil
+        guard session.set.follower == nil else { return }
+        let id = session.id
+        let release = FetchSessionDirectory.Release(on: loop.id) { [unowned self] adopt in
+            let moved = cache.session(id).map { MovedFetchSession($0) }
+            close(id)
+            loop.post(adopt.mail(moved))
+        }
+        directory.add(id, of: session.owner, on: loop.id, release: release)
+    }
+
+    /// For a session that has left the cache.
+    private func discard(_ session: FetchSession) {
+        session.set.isInSession = false
+        watches.removeAll(of: session.set)
+        directory.remove(session.id, on: loop.id)
     }
 
     private func scheduleEviction() {
         guard !isEvictionScheduled, cache.count > 0 else { return }
         isEvictionScheduled = true
         loop.timers.schedule(at: loop.now.adding(milliseconds: Self.evictionIntervalMs)) { [unowned self] in
-            for session in cache.evictUnused(now: loop.now) { watches.removeAll(of: session.set) }
+            for session in cache.evictUnused(now: loop.now) { discard(session) }
             isEvictionScheduled = false
             scheduleEviction()
         }
     }
 
     private func close(_ id: Int32) {
-        if let session = cache.remove(id) { watches.removeAll(of: session.set) }
+        if let session = cache.remove(id) { discard(session) }
     }
 }

@@ -63,6 +63,8 @@ final class FetchSet {
     private(set) var queue: [Int] = []
     /// The fetch that waits for these partitions.
     var wait: FetchWait?
+    /// A session can end or move while a request still waits for its set.
+    var isInSession: Bool = false
     var authorized: FetchAuthorizer.Basis?
     /// The broker that copies them; nil: a consumer reads them.
     let follower: BrokerID?

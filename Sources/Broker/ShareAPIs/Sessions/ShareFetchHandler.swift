@@ -29,7 +29,7 @@ package final class ShareFetchHandler: AnyBrokerHandler {
 
     package func handle(_ request: ShareFetchRequest, _ reply: Reply<ShareFetchResponse>) {
         requests.execute(request, isFetch: true, reply.context) {
-            [requests, group = request.groupId] result in
+            [requests, group = request.groupId, batchSize = request.batchSize] result in
             var response = ShareFetchResponse()
             switch result {
             case .failure(let error):
@@ -37,7 +37,11 @@ package final class ShareFetchHandler: AnyBrokerHandler {
             case .success(let outcome):
                 response.acquisitionLockTimeoutMs = requests.lockMs(of: group)
                 var leaders = CurrentLeaders(loop: requests.loop, context: reply.context)
-                for key in outcome.keys.sorted() { Self.add(outcome[key]!, of: key, to: &response, &leaders) }
+                for key in outcome.keys.sorted() {
+                    var part = outcome[key]!
+                    if batchSize > 0 { part.splitAcquired(sizeMax: Int(batchSize)) }
+                    Self.add(part, of: key, to: &response, &leaders)
+                }
                 response.nodeEndpoints = leaders.nodes.map {
                     var node = ShareFetchResponse.NodeEndpoint()
                     (node.nodeId, node.host, node.port, node.rack) = ($0.id.value, $0.host, $0.port, $0.rack)
