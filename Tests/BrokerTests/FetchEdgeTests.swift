@@ -98,15 +98,15 @@ struct FetchEdgeTests {
     }
 
     @Test(arguments: FetchRequest.validVersions)
-    func `a topic kept in zstd is not for clients from before zstd`(version: Int16) throws {
+    func `a topic kept in zstd is served in every version`(version: Int16) throws {
         var config = LoopHarness.config()
         config.produce.compression = .codec(.zstd, level: 3)
         let topic = try harness.addTopic("t", config: config)
         let peer = harness.connect()
         _ = try harness.ask(makeProduce(topic, makeBatch(["a"])), from: peer)
         let answer = try part(try harness.ask(makeFetch(topic, from: 0), version: version, from: peer))
-        #expect(answer.errorCode == (version < 10 ? ErrorCode.unsupportedCompressionType.rawValue : 0))
-        #expect(answer.records?.isEmpty == (version < 10))
+        #expect(answer.errorCode == 0)
+        #expect(answer.records?.isEmpty == false)
     }
 
     @Test(arguments: FetchRequest.validVersions)

@@ -180,7 +180,10 @@ extension Partition {
 
     package func bounds(currentEpoch: LeaderEpoch, followerWillDo: Bool = false) throws(Failure) -> Bounds {
         let outcome: Result<Bounds, Failure> = standing.withLock { standing in
-            if let refusal = standing.refusal(id, epoch: currentEpoch, followerWillDo: followerWillDo) { return .failure(refusal) }
+            if let refusal = standing.refusal(id, epoch: currentEpoch, followerWillDo: followerWillDo) {
+                // A follower reports a wrong epoch first, which tells the client whose metadata is stale (KIP-320).
+                return .failure(standing.refusal(id, epoch: currentEpoch, followerWillDo: true) ?? refusal)
+            }
             guard let reader = standing.reader else { invariantFailed("the leader replica of \(id) has no log") }
             return .success(
                 Bounds(

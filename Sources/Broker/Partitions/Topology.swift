@@ -38,11 +38,6 @@ package final class Topic: Sendable {
     /// Written by the broker alone.
     package let isInternal: Bool
     package let config: TopicConfig
-    /// Clients from before zstd (KIP-110) cannot read it.
-    package var isStoredInZstd: Bool {
-        guard case .codec(let codec, _) = config.produce.compression else { return false }
-        return codec == .zstd
-    }
     /// By index; nil where other brokers have the replicas. A partition whose log could not be opened is there, and answers with
     /// its error.
     package let partitions: [Partition?]

@@ -36,10 +36,6 @@ final class PartitionReader {
                     error: error(forMissing: entry, in: topic, isFollower: wait.set.follower != nil))
             }
         }
-        // KIP-110.
-        if wait.version < 10, found!.error == .none, topic(entry.topic)?.isStoredInZstd == true {
-            return Partition.Read(error: .unsupportedCompressionType)
-        }
         return found!
     }
 
@@ -86,6 +82,12 @@ final class PartitionReader {
         if !outcome.wouldWait { read.found(outcome) }
         if wait.minBytes > 1, let slice = read.slice { wait.verified[slot] = slice }
         if read.isDamaged { loop.post(.control(.suspected(partition, from: entry.readOffset))) }
+        // Clients retry a storage error silently, which is right only if another replica can repair the batch.
+        if case .failure(.corrupted) = outcome,
+            loop.topology.image.partition(partition.topicID, entry.index)?.replicas.count == 1
+        {
+            read.error = .corruptMessage
+        }
         return read
     }
 
