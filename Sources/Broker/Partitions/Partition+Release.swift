@@ -28,6 +28,9 @@ extension Partition {
         }
     }
 
+    /// True from `close` on, also once another `Partition` has taken over.
+    package var isClosedForMove: Bool { standing.withLock { $0.isClosing } }
+
     package func reopen() { standing.withLock { $0.isClosing = false } }
 
     /// Another has its log now, and all of it in files.

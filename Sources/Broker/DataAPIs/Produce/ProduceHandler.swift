@@ -52,6 +52,8 @@ package final class ProduceHandler: InPlaceHandler {
     private let codecs: CodecScratch = CodecScratch()
     private let schemas: SchemaInspector
     private var staging: ProduceStaging = ProduceStaging()
+    /// Set if the request being staged is postponed for a log move.
+    private var movingPartition: TopicIDPartition?
     private var inflationLeft: Int = ProduceHandler.burstInflationMax
     private var verification: (topologyVersion: UInt64, isEnabled: Bool) = (.max, true)
 
@@ -90,6 +92,7 @@ package final class ProduceHandler: InPlaceHandler {
         var at = 0
         let pending = try readHead(of: request, &at)
         staging.begin(pending)
+        movingPartition = nil
         do throws(WireError) {
             try stageTopics(
                 Scope(body: request.body, pending: pending, validation: validation, routes: routes), &at)
@@ -98,7 +101,7 @@ package final class ProduceHandler: InPlaceHandler {
             staging.withdrawLast()
             throw error
         }
-        if staging.isPostponed { return try validateInPool(request, routes: routes) }
+        if staging.isPostponed { return try postpone(request, routes: routes) }
         schemas.reportViolations(of: request.context, on: loop)
         if !pending.remoteBatches.isEmpty { forwarder.forward(pending, request.body) }
         // With acks=0 an error closes the connection, and no later request may take effect before that.
@@ -107,10 +110,21 @@ package final class ProduceHandler: InPlaceHandler {
         }
     }
 
-    /// The whole request waits for its large batches, and the connection's later requests wait for it.
-    private func validateInPool(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
+    private func postpone(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
         staging.withdrawLast()
         schemas.discardViolations()
+        guard let movingPartition else { return try validateInPool(request, routes: routes) }
+        LogMoveWait(request, for: movingPartition, on: loop).wait { [unowned self] request in
+            do throws(WireError) {
+                try validateInPool(request, routes: routes)
+            } catch {
+                invariantFailed("a Produce request failed to parse after a log move: \(error)")
+            }
+        }
+    }
+
+    /// The whole request waits for its large batches, and the connection's later requests wait for it.
+    private func validateInPool(_ request: InPlaceRequest, routes: PeerRoutes?) throws(WireError) {
         let work = ProduceWork(
             request.body, version: request.context.version, now: loop.turn.now.timestamp,
             schemas: SchemaInspector(loop.broker, .inPool))
@@ -229,7 +243,7 @@ package final class ProduceHandler: InPlaceHandler {
         guard let grants else { return nil }
         // Brokers write dead letters under their own identity, which may have only ClusterAction.
         if isDeadLetter(for: name, pending) { return nil }
-        let access = Access(.write, topic: name, id: pending.version >= 13 && name.isEmpty ? id : .zero)
+        let access = Access(.write, pending.version >= 13 && name.isEmpty ? .topicID(id) : .topic(name.exact))
         let error = grants.denial(of: access, topic: id, for: pending.context)
         // The caller rejects an unknown id in a way that keeps the producer's batches in order.
         return error == .unknownTopicId ? nil : error
@@ -286,7 +300,11 @@ package final class ProduceHandler: InPlaceHandler {
         if let failure = partition.refusalToWrite(
             inSyncMin: pending.acks == -1 ? topic.config.minInSyncReplicas : 0)
         {
-            return reject(failure.code, failure.message)
+            guard case .inline = scope.validation, partition.isClosedForMove else {
+                return reject(failure.code, failure.message)
+            }
+            (movingPartition, staging.isPostponed) = (partition.key, true)
+            return
         }
         switch disks.check(partition) {
         case .accept(let throttleMs): pending.throttleMs = max(pending.throttleMs, throttleMs)
