@@ -22,10 +22,12 @@ final class PendingShareCall {
 
     /// How long a fetch past its deadline waits for a read or a load in progress.
     private static let graceMs: Int64 = 500
+    /// The same for a fetch that has records already. Their commit runs meanwhile.
+    private static let graceWithRecordsMs: Int64 = 10
 
     let call: ShareCall
     private(set) var isFetching: Bool
-    /// The deadline has passed, so `bytesMin` no longer applies.
+    /// The deadline has passed or there are records, so `bytesMin` no longer applies.
     private(set) var isOverdue: Bool = false
     private let loop: LoopEnvironment
     private let writeTimeoutMs: Int64
@@ -94,17 +96,25 @@ final class PendingShareCall {
     /// Stops waiting for records that do not exist yet.
     func hurry() {
         guard isFetching, !isOverdue else { return }
-        isOverdue = true
-        loop.timers.cancel(fetchTimer)
-        fetchTimer = loop.timers.schedule(at: loop.now.adding(milliseconds: Self.graceMs)) { [self] in
-            endFetch()
-        }
+        beginGrace(milliseconds: Self.graceMs)
         if call.fetch?.bytesMin ?? 0 > 1 { for partition in partitions { partition.serve() } }
         endFetchIfOverdue()
     }
 
     func endFetchIfOverdue() {
-        if isOverdue, isFetching, !partitions.contains(where: \.isAboutToHaveRecords) { endFetch() }
+        if isOverdue, isFetching, !expectsRecords { endFetch() }
+    }
+
+    private var expectsRecords: Bool {
+        partitions.contains { $0.isAboutToHaveRecords && !hasRecords(from: $0) }
+    }
+
+    private func beginGrace(milliseconds: Int64) {
+        isOverdue = true
+        loop.timers.cancel(fetchTimer)
+        fetchTimer = loop.timers.schedule(at: loop.now.adding(milliseconds: milliseconds)) { [self] in
+            endFetch()
+        }
     }
 
     // MARK: - Events in its partitions
@@ -136,7 +146,11 @@ final class PendingShareCall {
             Delivery(partition: partition, acquisition: acquisition, records: selection.records))
         recordCount += selection.offsets.count
         byteCount += selection.records.count
-        if !isStarting || selection.isExclusive || room.records <= 0 || room.bytes <= 0 { isFetching = false }
+        if selection.isExclusive || room.records <= 0 || room.bytes <= 0 || !isStarting && !expectsRecords {
+            isFetching = false
+        } else if !isStarting, deliveries.count == 1 {
+            beginGrace(milliseconds: Self.graceWithRecordsMs)
+        }
         startCommitTimer()
         return { [self] isCommitted in
             guard let index = deliveries.firstIndex(where: { $0.partition === partition }) else { return }

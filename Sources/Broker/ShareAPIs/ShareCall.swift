@@ -32,6 +32,19 @@ struct PartitionOutcome: Sendable {
     var acknowledgeError: ShareError?
     var records: [UInt8] = []
     var acquired: [(offsets: ClosedRange<Int64>, deliveries: Int16)] = []
+
+    /// Applies the request's `BatchSize`.
+    mutating func splitAcquired(sizeMax: Int) {
+        guard acquired.contains(where: { $0.offsets.count > sizeMax }) else { return }
+        let whole = acquired
+        acquired = []
+        for (offsets, deliveries) in whole {
+            for first in stride(from: offsets.lowerBound, through: offsets.upperBound, by: sizeMax) {
+                let last = first + min(Int64(sizeMax) - 1, offsets.upperBound - first)
+                acquired.append((first...last, deliveries))
+            }
+        }
+    }
 }
 
 typealias ShareOutcome = [TopicIDPartition: PartitionOutcome]
