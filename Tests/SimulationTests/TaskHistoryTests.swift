@@ -57,6 +57,15 @@ struct TaskHistoryTests {
         #expect(throws: Violation.self) { try history.checkDeadLetter(.exhausted, deliveryCount: 3) }
     }
 
+    @Test mutating func `an accepted task can be accepted again, but not rejected`() throws {
+        for time: Int64 in [100, 200] {
+            send(.accept, at: time)
+            try history.confirm("alice", at: at(time + 10))
+        }
+        send(.reject, at: 300)
+        #expect(throws: Violation.self) { try history.confirm("alice", at: at(310)) }
+    }
+
     @Test func `delivery counts may skip, but not repeat or exceed the limit`() {
         #expect(ruleBroken(at: 2000, count: 3) == nil)
         #expect(ruleBroken(at: 2000, count: 1) == "the delivery count rises with each delivery")

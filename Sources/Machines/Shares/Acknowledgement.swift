@@ -28,6 +28,7 @@ package struct Acknowledgement: Sendable {
     }
 
     package var renews: Bool { kinds.contains(.renew) }
+    var onlyAccepts: Bool { kinds.allSatisfy { $0 == .accept || $0 == .gap } }
 
     func kind(at offset: Int64) -> Kind { kinds[kinds.count == 1 ? 0 : Int(offset - offsets.lowerBound)] }
 }

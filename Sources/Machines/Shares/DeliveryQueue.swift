@@ -55,6 +55,8 @@ package final class DeliveryQueue {
     /// Entries below were compared with the log start offset.
     private var sweptOffset: Int64 = 0
     private var logStart: Int64 = 0
+    /// Every finished task from here on was accepted. Nil until this leader admits a record.
+    private var acceptedFrom: Int64?
 
     package init(_ position: QueuePosition, rules: DeliveryRules) {
         (self.position, storedPosition) = (position, position)
@@ -127,6 +129,7 @@ package final class DeliveryQueue {
     /// Adds the log's next deliverable record.
     package func admit(_ offset: Int64, leaderEpoch: Int32, dueAt: Int64?, now: Moment) {
         invariant(offset >= position.nextOffset, "a record was admitted twice")
+        if acceptedFrom == nil { acceptedFrom = offset }
         let time = now.expiryTime.milliseconds
         if let dueAt, dueAt > time + (Canary.deliversEarly.isChosen ? 200 : 0) {
             tasks[offset] = TaskEntry(time: dueAt, state: .delayed)
@@ -197,8 +200,12 @@ package final class DeliveryQueue {
 
     /// The record's transaction was aborted, so it is no task.
     package func withhold(_ offset: Int64) {
-        if tasks[offset]?.storedState == .delayed { tasks[offset] = nil }
+        guard tasks[offset]?.storedState == .delayed else { return }
+        tasks[offset] = nil
+        noteUnaccepted(offset)
     }
+
+    private func noteUnaccepted(_ offset: Int64) { acceptedFrom = acceptedFrom.map { max($0, offset + 1) } }
 
     private func countExpired(_ count: Int64) {
         position.expiredCount += count
@@ -218,7 +225,9 @@ package final class DeliveryQueue {
                 invariantFailed("offset \(offset) is not ready")
             }
             let count = UInt8(clamping: Int(entry.deliveries) + 1)
-            tasks[offset] = TaskEntry(time: expiry, lock: id, deliveries: count, state: .acquired)
+            tasks[offset] = TaskEntry(
+                time: expiry, lock: id, deliveries: count, state: .acquired,
+                lastDelivery: LastDelivery(recordCount: offsets.count))
             if let last = ranges.last, last.offsets.upperBound == offset - 1, last.deliveries == count {
                 ranges[ranges.count - 1].offsets = last.offsets.lowerBound...offset
             } else {
@@ -256,6 +265,7 @@ package final class DeliveryQueue {
         _ batches: [Acknowledgement], from member: MemberHash, _ session: SessionToken, now: Moment
     ) throws(ShareError) {
         expireLocks(now: now)
+        let batches = batches.filter { !repeatsAccept($0) }
         try check(batches, from: member)
         var renewed: [Int64] = []
         for batch in batches {
@@ -270,6 +280,7 @@ package final class DeliveryQueue {
                     tasks[offset] = nil
                 case .release:
                     events.released += 1
+                    entry.lastDelivery.noteRelease()
                     retry(offset, entry, now: now)
                 case .reject:
                     events.rejected += 1
@@ -285,9 +296,17 @@ package final class DeliveryQueue {
         if renewed.isEmpty { return }
         let (id, expiry) = lock(renewed, for: member, session, now: now)
         for offset in renewed {
-            tasks[offset] = TaskEntry(
-                time: expiry, lock: id, deliveries: tasks[offset]!.deliveries, state: .acquired)
+            var entry = tasks[offset]!
+            (entry.time, entry.lock) = (expiry, id)
+            tasks[offset] = entry
         }
+    }
+
+    /// Kafka ignores every acknowledgement below the first unfinished record. That would also confirm the accept of
+    /// a task that was given up, or the renewal of a lost lock.
+    private func repeatsAccept(_ batch: Acknowledgement) -> Bool {
+        batch.offsets.upperBound < tasks.firstOffset ?? position.nextOffset
+            && batch.offsets.lowerBound >= acceptedFrom ?? .max && batch.onlyAccepts
     }
 
     private func check(_ batches: [Acknowledgement], from member: MemberHash) throws(ShareError) {
@@ -339,13 +358,14 @@ package final class DeliveryQueue {
         tasks[offset] = TaskEntry(
             time: delay > 0 ? now.deadlineBaseMs + delay : now.expiryTime.milliseconds,
             deliveries: entry.deliveries,
-            state: delay > 0 ? .delayed : .ready)
+            state: delay > 0 ? .delayed : .ready, lastDelivery: entry.lastDelivery)
         if offset < logStart { expire(offset) }
     }
 
     // MARK: - Dead letters
 
     private func giveUp(_ offset: Int64, _ entry: TaskEntry, _ cause: FailureCause) {
+        noteUnaccepted(offset)
         tasks[offset] = TaskEntry(time: cause.rawValue, deliveries: entry.deliveries, state: .failed)
         if rules.deadLetterTopic == nil { archive(offset) }
     }

@@ -44,13 +44,17 @@ package struct DeliveryRules: Equatable, Sendable {
         min(backoffMs << Int64(min(max(0, count - 1), 30)), max(backoffMs, backoffMaxMs))
     }
 
-    /// The most records in a response that includes a record with so many earlier deliveries.
+    /// The most records in a response that includes this one. Nil if it sets no limit.
     ///
     /// A record that crashes its consumer uses up the deliveries of all records that came with it. So responses
     /// shrink in the second half of the attempts, and the last attempt is made alone.
-    package func responseSizeMax(afterDeliveries count: Int, requested: Int) -> Int {
-        if count > 0, count >= deliveryLimit - 1 { return 1 }
+    package func responseSizeMax(with entry: TaskEntry, requested: Int) -> Int? {
+        let count = Int(entry.deliveries)
+        // One release is no sign of such a record, even if only one attempt is left.
+        if count == 0 || count == 1 && entry.lastDelivery.wasReleased { return nil }
+        if count >= deliveryLimit - 1 { return 1 }
         let excess = count - max(2, (deliveryLimit + 1) / 2)
-        return excess < 0 ? requested : max(1, requested >> (excess + 1))
+        if excess < 0 { return nil }
+        return max(1, min(requested >> (excess + 1), (entry.lastDelivery.recordCount ?? .max) / 2))
     }
 }

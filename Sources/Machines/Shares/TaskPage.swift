@@ -18,6 +18,7 @@ package struct TaskEntry: Equatable, Sendable {
     package var lock: UInt32 = 0
     package var deliveries: UInt8 = 0
     package var state: State
+    var lastDelivery: LastDelivery = LastDelivery()
 
     var storedState: State { state == .ready ? .delayed : state }
 }

@@ -145,7 +145,9 @@ struct TaskTable {
             page.forEach { offset, entry in
                 guard entry.state == .delayed else { return }
                 guard entry.time <= now else { return next = min(next, entry.time) }
-                store(TaskEntry(time: entry.time, deliveries: entry.deliveries, state: .ready), at: offset)
+                var ready = entry
+                ready.state = .ready
+                store(ready, at: offset)
             }
             page.indexedDueTime = .max
             index(page, dueAt: next)

@@ -28,6 +28,8 @@ package struct TaskHistory {
         /// The member was granted no lock after this time, not even one that it has not heard of.
         let lastGrant: Instant
         fileprivate var confirmedAt: Instant?
+        /// Another accept may have finished the task, after which this one needs no lock.
+        fileprivate var mayBeRepeat: Bool = false
 
         package init(
             _ verdict: Verdict, of count: Int, by member: String, at time: Instant, lastGrant: Instant
@@ -127,7 +129,11 @@ package struct TaskHistory {
     /// The member's last acknowledgement has applied.
     package mutating func confirm(_ member: String, at time: Instant) throws(Violation) {
         let index = lastIndex(of: member)
-        if acknowledgements[index].isFinal, isConfirmed(.accept) || isConfirmed(.reject) {
+        let mayBeRepeat =
+            acknowledgements[index].verdict == .accept
+            && acknowledgements.count(where: { $0.verdict == .accept }) > 1
+        acknowledgements[index].mayBeRepeat = mayBeRepeat
+        if acknowledgements[index].isFinal, isConfirmed(.accept) && !mayBeRepeat || isConfirmed(.reject) {
             throw violation("a task is finished once", "another confirmation for \(member)")
         }
         acknowledgements[index].confirmedAt = time
@@ -139,7 +145,7 @@ package struct TaskHistory {
     private func check(_ sent: Acknowledgement, against delivery: Delivery) throws(Violation) {
         guard let confirmedAt = sent.confirmedAt else { return }
         let start = delivery.time.lowerBound
-        let isLaterLock = delivery.count > sent.count && start > sent.lastGrant
+        let isLaterLock = !sent.mayBeRepeat && delivery.count > sent.count && start > sent.lastGrant
         if isLaterLock, delivery.time.upperBound < sent.sentAt {
             throw violation("only the holder can acknowledge a task", "the confirmation for \(sent.member)")
         }

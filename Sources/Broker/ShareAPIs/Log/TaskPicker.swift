@@ -17,13 +17,10 @@ struct TaskPicker {
     var isEmpty: Bool { selection.offsets.isEmpty }
 
     /// - Returns: false if the response cannot take the record.
-    mutating func add(_ source: TaskBatch, _ index: Int, deliveries: UInt8) -> Bool {
+    mutating func add(_ source: TaskBatch, _ index: Int, entry: TaskEntry) -> Bool {
         let record = source.records[index]
         let isFirst = isEmpty && room.isEmpty
-        if deliveries > 0,
-            case let size = rules.responseSizeMax(afterDeliveries: Int(deliveries), requested: room.records),
-            size < room.records || Int(deliveries) >= rules.deliveryLimit - 1
-        {
+        if entry.deliveries > 0, let size = rules.responseSizeMax(with: entry, requested: room.records) {
             // A record that may crash its consumer does not travel with the records of other partitions.
             guard room.isEmpty, selection.offsets.count < size else { return false }
             countMax = min(countMax, size)

@@ -81,7 +81,7 @@ final class TaskSource {
         while let offset = rereadOffsets.first {
             if let entry = queue.entry(at: offset), entry.state == .ready, offset >= log.start,
                 let found = reread.find(offset),
-                !picker.add(found.batch, found.index, deliveries: entry.deliveries)
+                !picker.add(found.batch, found.index, entry: entry)
             {
                 break
             }
@@ -95,7 +95,8 @@ final class TaskSource {
             startReread(from: start, log: log)
         }
         if lacksRecords, isRereading, picker.isEmpty { emptyScanAt = queue.position.nextOffset }
-        readAhead(log: log, demand: count)
+        // Otherwise the two reads would race, and newer records could overtake a redelivery.
+        if !picker.isEmpty || !localReread.isRunning { readAhead(log: log, demand: count) }
         return picker.finish()
     }
 
@@ -113,7 +114,7 @@ final class TaskSource {
             }
             // The next offsets are mostly in the same batch.
             while let offset = rest.first, let index = batch.index(of: offset) {
-                guard picker.add(batch, index, deliveries: queue.entry(at: offset)!.deliveries) else {
+                guard picker.add(batch, index, entry: queue.entry(at: offset)!) else {
                     return lacksRecords
                 }
                 rest.removeFirst()
