@@ -7,6 +7,8 @@
 package protocol Disk: AnyObject, Sendable {
     /// What messages call it: its path.
     var name: String { get }
+    /// How Kafka's tools name it, even if `name` is relative.
+    var absolutePath: String { get }
 
     /// The entries directly below `directory` ("" is the root), sorted by name.
     /// - Throws: `.notFound` when there is no such directory.
@@ -152,4 +154,8 @@ package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
             }
         return "\(operation) \(path): \(cause)\(detail.isEmpty ? "" : " (\(detail))")"
     }
+}
+
+extension Disk {
+    package var absolutePath: String { name }
 }

@@ -21,8 +21,8 @@ extension DescribeClusterResponse.Statistics {
             $0 + Int64(clamping: $1.counters.connectionsOpened)
                 - Int64(clamping: $1.counters.connectionsClosed)
         }
-        lowDirectories = loop.broker.disks.filter { $0.standing == .throttled }.map(\.disk.name)
-        fullDirectories = loop.broker.disks.filter { $0.standing == .full }.map(\.disk.name)
+        lowDirectories = loop.broker.disks.filter { $0.standing == .throttled }.map(\.disk.absolutePath)
+        fullDirectories = loop.broker.disks.filter { $0.standing == .full }.map(\.disk.absolutePath)
         if request.trafficSeconds > 0 {
             traffic = metrics.history.samples(ofLast: Int(request.trafficSeconds), now: now.timestamp).map {
                 second, sample in

@@ -21,7 +21,10 @@ package final class ByteRate: Sendable {
     package var isLimited: Bool { perSecond.load(ordering: .relaxed) != .max }
 
     /// - Parameter bytesPerSecond: `.max`: as fast as can be.
-    package func limit(to bytesPerSecond: Int64) { perSecond.store(bytesPerSecond, ordering: .relaxed) }
+    package func limit(to bytesPerSecond: Int64) {
+        // A higher rate ends the wait that the lower one imposed.
+        if perSecond.exchange(bytesPerSecond, ordering: .relaxed) < bytesPerSecond { freeAt.withLock { $0 = Instant(nanoseconds: 0) } }
+    }
 
     package func charge(_ byteCount: Int, at now: Instant) {
         let rate = perSecond.load(ordering: .relaxed)

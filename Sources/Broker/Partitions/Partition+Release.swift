@@ -10,6 +10,7 @@ extension Partition {
         package let log: Log
         /// The loops to wake: who waits here has to ask anew.
         package let wake: UInt64
+        package var byteCount: Int64? { standing.reader?.byteCount }
         fileprivate let standing: Standing
 
         fileprivate init(_ log: Log, _ standing: Standing, wake: UInt64) {

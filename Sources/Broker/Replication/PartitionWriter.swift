@@ -175,6 +175,8 @@ package final class PartitionWriter {
     private func completeCommits(on partition: Partition) {
         // A partition that is closed for a log move still leads, and completes its commits.
         if !partition.isLed, let refusal = partition.refusalToWrite(inSyncMin: 0) {
+            // The move takes the log as soon as it is committed, which may be before this loop is woken.
+            if partition.isClosedForMove { commits.complete(on: partition, partition.committed) }
             return commits.failAll(on: partition, refusal.code, refusal.message)
         }
         let committed = partition.committed

@@ -41,7 +41,10 @@ final class LogDirectories: RandomAccessCollection {
         var checkpoints: Checkpoints? { isOffline ? nil : directory?.checkpoints }
     }
 
+    private static let preferencesMax: Int = 100_000
+
     private var entries: [Entry]
+    private var preferences: [TopicPartition: Int] = [:]
 
     init(_ opened: [OpenedDirectory]) {
         entries = opened.map { Entry(disk: $0.disk, directory: $0.directory, isMetadataOnly: $0.isMetadataOnly) }
@@ -59,6 +62,19 @@ final class LogDirectories: RandomAccessCollection {
     /// - Parameter names: as `cordoned.log.dirs` has them.
     func cordon(_ names: [String]) {
         for index in entries.indices { entries[index].isCordoned = names.contains("*") || names.contains(entries[index].disk.disk.name) }
+    }
+
+    /// Remembers where a replica that does not exist yet is wanted, which saves copying it twice (KIP-113).
+    func prefer(_ index: Int, for partition: TopicPartition) {
+        guard TopicName.problem(partition.topic) == nil else { return }
+        if preferences.count >= Self.preferencesMax { preferences = [:] }
+        preferences[partition] = index
+    }
+
+    /// - Returns: nil unless the preferred directory can still take a replica.
+    func takePreference(for partition: TopicPartition) -> Int? {
+        guard let index = preferences.removeValue(forKey: partition) else { return nil }
+        return entries[index].disk.standing == .open && !entries[index].isCordoned ? index : nil
     }
 
     /// The directory by its id; for one not chosen yet that with the fewest partitions among those that may be written.

@@ -40,7 +40,8 @@ package struct LogDirectoryInventory {
                 var sizes: [Replica] = []
                 for case let partition? in topic.partitions
                 where partition.disk === entry.disk && isWanted(partition.id) {
-                    if let bytes = partition.reader?.byteCount {
+                    let released = mover.isMoving(partition) ? mover.current?.released : nil
+                    if let bytes = partition.reader?.byteCount ?? released?.byteCount {
                         let remote = topic.config.log.tiering.map { _ in
                             (partition.tier.log?.manifest?.byteCount ?? 0, partition.tier.lagBytes)
                         }
@@ -51,7 +52,7 @@ package struct LogDirectoryInventory {
             }
             let move = mover.current.flatMap { $0.index == index && isWanted($0.partition.id) ? $0 : nil }
             return Directory(
-                path: entry.disk.disk.name, isOffline: entry.isOffline, isCordoned: entry.isCordoned,
+                path: entry.disk.disk.absolutePath, isOffline: entry.isOffline, isCordoned: entry.isCordoned,
                 totalBytes: entry.space?.total ?? -1, usableBytes: entry.space?.available ?? -1,
                 topics: found,
                 incoming: move.map { ($0.partition.id, $0.lag) })

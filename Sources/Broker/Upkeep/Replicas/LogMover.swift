@@ -54,7 +54,7 @@ package final class LogMover {
     package func move(_ id: TopicPartition, to path: String) -> ErrorCode {
         guard
             let destination = directories.firstIndex(where: {
-                $0.disk.disk.name == path && !$0.isMetadataOnly
+                ($0.disk.disk.name == path || $0.disk.disk.absolutePath == path) && !$0.isMetadataOnly
             })
         else {
             return .logDirNotFound
@@ -62,7 +62,12 @@ package final class LogMover {
         guard !directories[destination].isOffline else { return .kafkaStorageError }
         guard let topic = loop.image.topicIDs[id.topic],
             let partition = loop.upkeep.partition(TopicIDPartition(topic: topic, partition: id.partition))
-        else { return .replicaNotAvailable }
+        else {
+            if directories[destination].isCordoned { return .invalidReplicaAssignment }
+            directories.prefer(destination, for: id)
+            let state = loop.image.topicIDs[id.topic].flatMap { loop.image.partition($0, id.partition) }
+            return state == nil ? .unknownTopicOrPartition : .replicaNotAvailable
+        }
         if partition.offlineReason != nil, !isReplacing(partition) { return .kafkaStorageError }
         // Naming its present directory cancels a move.
         if directories[destination].isCordoned, directories.index(of: partition.disk) != destination {
@@ -80,6 +85,10 @@ package final class LogMover {
 
     func advance() {
         if current == nil, !queued.isEmpty { startNext() }
+        // The rate may have been raised since the pause began.
+        if resumesAt != nil, case .pausing? = current?.phase {
+            resumesAt = loop.broker.throttles.logDirectories.nextFree(after: loop.now) ?? loop.now
+        }
         guard let move = current, let due = resumesAt, due <= loop.now else { return }
         resumesAt = nil
         switch move.phase {

@@ -192,7 +192,12 @@ final class Reconciler {
         guard let state = loop.image.partition(topic.id, index) else { invariantFailed("no partition \(id)") }
         guard state.replicas.contains(loop.nodeID) else { return }
         let recorded = state.directory(on: loop.nodeID)
-        guard let directory = loop.directories.choose(for: recorded, isStalled: provisioner.isStalled) else {
+        let preferred =
+            recorded == ReplicaDirectory.unassigned ? loop.directories.takePreference(for: id) : nil
+        guard
+            let directory = preferred
+                ?? loop.directories.choose(for: recorded, isStalled: provisioner.isStalled)
+        else {
             let reason =
                 "its log directory is missing or offline (directory id \(recorded?.description ?? "none")); "
                 + "mount its volume, or see 'Replace a disk' in docs/operations.md"

@@ -39,6 +39,13 @@ package final class PosixDisk: Disk {
         Glibc.close(rootDescriptor)
     }
 
+    package var absolutePath: String {
+        guard name.utf8.first != UInt8(ascii: "/"), let current = getcwd(nil, 0) else { return name }
+        defer { free(current) }
+        let parent = String(cString: current)
+        return (parent == "/" ? "" : parent) + "/" + name
+    }
+
     /// Closes all files and lets another broker have the directory.
     ///
     /// Only when no other thread calls any more: none may write what is not ours by then.
