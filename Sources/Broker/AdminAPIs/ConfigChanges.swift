@@ -27,6 +27,8 @@ final class ConfigChanges {
     private unowned let loop: ControlEnvironment
     private unowned let controller: ControllerClient
     private let permissions: Permissions
+    /// Clients of a controller listener send every node's changes to the active controller (KIP-919).
+    private let acceptsAnyNode: Bool
     /// Each with the names of the configurations that get a value.
     private var accepted: [(resource: ConfigResource, names: [String])] = []
     /// The results that are known without the controller.
@@ -35,6 +37,7 @@ final class ConfigChanges {
 
     init(loop: ControlEnvironment, controller: ControllerClient, context: RequestContext) {
         permissions = loop.permissions(for: context)
+        acceptsAnyNode = loop.broker.config.controllerListeners.contains(context.origin.listener)
         self.loop = loop
         self.controller = controller
     }
@@ -57,7 +60,7 @@ final class ConfigChanges {
             reject(key, .invalidRequest, "Unknown resource type \(key.type)")
             return nil
         }
-        if kind == .broker, !key.name.text.isEmpty, !checkIsThisBroker(key) { return nil }
+        if kind == .broker, !key.name.text.isEmpty, !acceptsAnyNode, !checkIsThisBroker(key) { return nil }
         if kind == .broker, !checkCordonedDirectories(key, assignments) { return nil }
         if kind == .group, !checkDeadLetterAccess(key, assignments) { return nil }
         if kind == .clientMetrics, !checkClientPatterns(key, assignments) { return nil }
@@ -132,13 +135,21 @@ final class ConfigChanges {
     {
         let property = "cordoned.log.dirs"
         // A stored entry can still be removed.
-        let stored = ConfigDefinition.list(loop.image.config(.broker(loop.nodeID))[property] ?? "")
-        let known = (loop.broker.disks.map(\.disk.name) + stored + ["*"]).map(\.exact)
+        let stored = loop.image.config(ConfigResource(.broker, key.name.text))[property] ?? ""
+        let isLocal = Int32(key.name.text) == loop.nodeID.value
+        let local: [String] = isLocal ? loop.broker.disks.map(\.disk.name) : []
+        let known = (local + ConfigDefinition.list(stored) + ["*"]).map(\.exact)
         let entries = assignments.filter { $0.name == property }.flatMap {
             ConfigDefinition.list($0.value ?? "")
         }
         guard !key.name.text.isEmpty, let unknown = entries.first(where: { !known.contains($0.exact) }) else {
             return true
+        }
+        guard isLocal else {
+            reject(
+                key, .invalidConfig,
+                "A controller cannot check new entries of \(property). Send the request to the broker.")
+            return false
         }
         reject(
             key, .invalidRequest,

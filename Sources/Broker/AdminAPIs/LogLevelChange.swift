@@ -12,11 +12,11 @@ struct LogLevelChange {
         guard Set(configs.map(\.name.exact)).count == configs.count else {
             throw MetadataError(.invalidRequest, "Each logger may appear only once in a resource.")
         }
-        for config in configs {
-            let operation = ConfigAlteration.Operation(rawValue: config.configOperation)
-            guard operation == .set || operation == .delete else {
-                throw MetadataError(.invalidRequest, "A log level is not a list. Use the SET operation.")
-            }
+        let operations = configs.map { ConfigAlteration.Operation(rawValue: $0.configOperation) }
+        guard operations.allSatisfy({ $0 == .set || $0 == .delete }) else {
+            throw MetadataError(.invalidRequest, "A log level is not a list. Use the SET operation.")
+        }
+        for (config, operation) in zip(configs, operations) {
             if operation == .set, config.value == nil {
                 throw MetadataError(.invalidRequest, "A log level cannot be null. \(Self.validLevels)")
             }
