@@ -56,6 +56,9 @@ extension ConfigCatalogue {
             "segment.bytes", .int, "1073741824", .atLeast(1_048_576), from: [.init("log.segment.bytes")],
             does: "Roll a new segment when the active one reaches this size.")
         addTopic(
+            TopicSettings.internalSegmentBytes, .int, nil, .atLeast(1), .low,
+            does: "For tests: replaces segment.bytes, and may be below 1 MiB.")
+        addTopic(
             "segment.ms", .long, "604800000", .atLeast(1),
             from: [.init("log.roll.ms"), .init("log.roll.hours", factor: 3_600_000)],
             does: "Roll a new segment when the active one reaches this age.")

@@ -57,8 +57,8 @@ package struct ConfigCatalogue: Sendable {
         try definition.validate(value)
     }
 
-    /// Not in Kafka, and described only for the topics that set them.
-    package static let unlistedTopicNames: [String] = MirrorConfig.names + [ShareConfig.retentionMax] + SchemaConfig.topicNames
+    /// Described only for the topics that set them.
+    package static let unlistedTopicNames: [String] = MirrorConfig.names + [ShareConfig.retentionMax, TopicSettings.internalSegmentBytes] + SchemaConfig.topicNames
 
     private init(_ kind: String, _ fill: (inout ConfigCatalogue) -> Void) {
         self.kind = kind

@@ -59,6 +59,7 @@ extension Controller {
                 throw MetadataError(.invalidConfig, error.message)
             }
         }
+        if values[TopicSettings.internalSegmentBytes] != nil { try image.require(.streamsGroups) }
         let lags = ["min.compaction.lag.ms", "max.compaction.lag.ms"]
         if lags.allSatisfy({ values[$0] == nil }) { return }
         let configs = self.configs

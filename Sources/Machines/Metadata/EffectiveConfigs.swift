@@ -114,7 +114,11 @@ package struct EffectiveConfigs: Sendable {
 
     package func group(_ group: String, _ name: String) -> ResolvedConfig {
         guard let definition = ConfigCatalogue.group[name] else { invariantFailed("no group config \(name)") }
-        let common = resolve(name, definition, from: definition.synonyms)
+        let value = definition.defaultValue
+        let common =
+            definition.synonyms.isEmpty
+            ? Self.described(name, definition, [.init(name: name, value: value, source: .default)], value)
+            : resolve(name, definition, from: definition.synonyms)
         return image.config(ConfigResource(.group, group))[name].map { common.overridden(by: $0, from: .group) } ?? common
     }
 

@@ -42,6 +42,8 @@ package struct TopicSettings: Sendable, Equatable {
     package var throttledLeaders = ThrottledReplicas.none
     package var throttledFollowers = ThrottledReplicas.none
 
+    static let internalSegmentBytes: String = "internal.segment.bytes"
+
     package init() {}
 
     /// These settings with a topic's own values on top.
@@ -49,6 +51,7 @@ package struct TopicSettings: Sendable, Equatable {
         if values.isEmpty { return self }
         var result = self
         for (name, value) in values { result.set(name, value) }
+        if let value = values[Self.internalSegmentBytes] { result.set("segment.bytes", value) }
         return result
     }
 
