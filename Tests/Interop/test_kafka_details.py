@@ -55,11 +55,6 @@ def test_a_throttle_rate_is_listed_only_while_it_is_set(new_cluster):
     assert RATE in names()
 
 
-def test_eligible_leader_replicas_cannot_be_turned_off(broker):
-    update = {"feature": "eligible.leader.replicas.version", "maxVersionLevel": 0, "upgradeType": 2}
-    assert error(call(broker, "UpdateFeatures", 2, featureUpdates=[update])) == "INVALID_UPDATE_VERSION"
-
-
 def test_the_empty_group_id_is_deleted_and_a_disabled_protocol_is_refused(new_cluster):
     cluster = new_cluster(1, {"group.coordinator.rebalance.protocols": "classic,consumer"}).start()
     server = cluster.servers[0]

@@ -29,15 +29,10 @@ package final class UpdateFeaturesHandler: AnyBrokerHandler {
                 Self.response(
                     to: request, MetadataError(.invalidUpdateVersion, reason), version: reply.version))
         }
-        if request.featureUpdates.contains(where: { $0.feature == "eligible.leader.replicas.version" }) {
-            let error = MetadataError(
-                .invalidUpdateVersion,
-                "Eligible leader replicas are always on, because safe elections depend on them.")
-            return reply.send(Self.response(to: request, error, version: reply.version))
-        }
         let updates = request.featureUpdates.map {
             FeatureUpdate(
-                name: $0.feature, level: $0.maxVersionLevel,
+                name: $0.feature == MetadataVersion.qualifiedFeature ? MetadataVersion.feature : $0.feature,
+                level: $0.maxVersionLevel,
                 allowsDowngrade: reply.version == 0 ? $0.allowDowngrade : $0.upgradeType > 1)
         }
         controller.submit(

@@ -44,7 +44,8 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
             if let connection = connections[reply.context.origin.connection], !identify(request, connection) {
                 return reply.fail(.clusterAuthorizationFailed)
             }
-            addFeatures(to: &response, version: reply.version)
+            FeatureReport(loop.topology.image, clientSoftware: request.clientSoftwareName)
+                .add(to: &response, version: reply.version)
             if !request.probePadding.isEmpty, reply.context.origin.kind == .peer {
                 response.probePadding = request.probePadding
                 response.hasCurrentMetadata = loop.broker.health.hasCurrentMetadata(at: loop.now)
@@ -87,22 +88,6 @@ package final class ApiVersionsHandler: AnyBrokerHandler {
         if let clusterID = request.clusterId, clusterID != loop.broker.clusterID { return true }
         return request.nodeId >= 0 && request.nodeId != loop.nodeID.value
             && !loop.routes.forwards(origin.listener) && !loop.routes.isShared(origin.listener)
-    }
-
-    @_optimize(none)
-    private func addFeatures(to response: inout ApiVersionsResponse, version: Int16) {
-        // Version 3 cannot express a range that starts at 0 (KAFKA-17492).
-        response.supportedFeatures = FeatureRange.served.filter { version >= 4 || $0.min > 0 }.map { range in
-            var feature = ApiVersionsResponse.SupportedFeatureKey()
-            (feature.name, feature.minVersion, feature.maxVersion) = (range.name, range.min, range.max)
-            return feature
-        }
-        response.finalizedFeaturesEpoch = loop.topology.image.lastOffset.value
-        response.finalizedFeatures = loop.topology.image.finalizedFeatures.map { name, level in
-            var feature = ApiVersionsResponse.FinalizedFeatureKey()
-            (feature.name, feature.minVersionLevel, feature.maxVersionLevel) = (name, level, level)
-            return feature
-        }
     }
 
     /// Letters, digits, dots and dashes, with a letter or digit at both ends.

@@ -108,9 +108,10 @@ package final class DescribeTopicPartitionsHandler: AnyBrokerHandler {
             (result.partitionIndex, result.errorCode) = (index, error.rawValue)
             (result.leaderId, result.leaderEpoch) = (leader.value, partition.leaderEpoch.value)
             result.replicaNodes = partition.replicas.map(\.value)
-            result.isrNodes = partition.isr.map(\.value)
-            result.eligibleLeaderReplicas = partition.eligibleLeaders.map(\.value)
-            result.lastKnownElr = partition.lastKnownLeader == .none ? [] : [partition.lastKnownLeader.value]
+            result.isrNodes = view.isr(of: partition)
+            let (isReported, last) = (view.image.reportsEligibleLeaders, partition.lastKnownLeader)
+            result.eligibleLeaderReplicas = isReported ? partition.eligibleLeaders.map(\.value) : []
+            result.lastKnownElr = isReported && last != .none ? [last.value] : []
             result.offlineReplicas = view.offlineReplicas(of: partition)
             return result
         }

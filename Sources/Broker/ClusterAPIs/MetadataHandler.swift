@@ -198,7 +198,7 @@ package final class MetadataHandler: AnyBrokerHandler {
             (result.partitionIndex, result.errorCode) = (Int32(index), error.rawValue)
             (result.leaderId, result.leaderEpoch) = (leader.value, partition.leaderEpoch.value)
             result.replicaNodes = partition.replicas.map(\.value)
-            result.isrNodes = partition.isr.map(\.value)
+            result.isrNodes = view.isr(of: partition)
             result.offlineReplicas = view.offlineReplicas(of: partition)
             return result
         }

@@ -63,6 +63,14 @@ package final class ClusterView {
         return (.none, partition.leader)
     }
 
+    /// Before KIP-966, the last leader stayed in the ISR of an offline partition.
+    package func isr(of partition: PartitionState) -> [Int32] {
+        guard partition.isr.isEmpty, partition.lastKnownLeader != .none, !image.reportsEligibleLeaders else {
+            return partition.isr.map(\.value)
+        }
+        return [partition.lastKnownLeader.value]
+    }
+
     /// Replicas that do not run: their broker is away, or the directory they lie in.
     package func offlineReplicas(of partition: PartitionState) -> [Int32] {
         zip(partition.replicas, partition.directories).compactMap { id, directory in

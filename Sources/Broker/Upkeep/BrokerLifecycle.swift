@@ -38,9 +38,17 @@ struct BrokerLifecycle {
             rack: config.rack,
             directories: opened.filter { $0.directory != nil && !$0.isMetadataOnly }.map(\.disk.directoryID)
                 .sorted(),
-            features: FeatureRange.served, startsFenced: !config.quorum.isAlone,
+            features: FeatureRange.served + (isCordonedByFile(opened) ? [FeatureRange.staticCordon] : []),
+            startsFenced: !config.quorum.isAlone,
             stoppedCleanly: opened.allSatisfy(\.wasClean))
         loop.post(.quorum(.request(.join(registration))))
+    }
+
+    private func isCordonedByFile(_ opened: [OpenedDirectory]) -> Bool {
+        let names = ConfigDefinition.list(loop.broker.config.properties["cordoned.log.dirs"] ?? "")
+        if names.isEmpty { return false }
+        return names.contains("*")
+            || opened.allSatisfy { $0.isMetadataOnly || names.contains($0.disk.disk.name) }
     }
 
     @_optimize(none)

@@ -31,12 +31,17 @@ package struct FeatureRange: Hashable, Sendable {
 
     /// What this program can work at (KIP-584, KIP-1022). A new cluster begins with the highest levels.
     package static let served = [
+        FeatureRange(name: eligibleLeadersVersion, min: 0, max: 1),
         FeatureRange(name: groupVersion, min: 0, max: 1),
         FeatureRange(name: MetadataVersion.feature, min: MetadataVersion.initial.rawValue, max: MetadataVersion.latest.rawValue),
         FeatureRange(name: shareVersion, min: 0, max: 1),
         FeatureRange(name: streamsVersion, min: 0, max: 1),
         FeatureRange(name: transactionVersion, min: 0, max: 2),
     ]
+    /// Registered by a broker whose configuration file cordons all its log directories. It has no level to finalize.
+    package static let staticCordon: FeatureRange = FeatureRange(name: "needletail.static.cordon", min: 0, max: 0)
+    /// See `ClusterImage.reportsEligibleLeaders`.
+    package static let eligibleLeadersVersion: String = "eligible.leader.replicas.version"
     /// 1: there are groups whose partitions the broker shares out.
     package static let groupVersion = "group.version"
     /// 1: share groups (KIP-932).
@@ -44,7 +49,7 @@ package struct FeatureRange: Hashable, Sendable {
     /// 1: streams groups (KIP-1071).
     package static let streamsVersion: String = "streams.version"
     /// Reaching the metadata version sets the feature to 1, which is refused before.
-    static let gated: [(name: String, version: MetadataVersion)] = [(shareVersion, .shareGroups), (streamsVersion, .streamsGroups)]
+    static let gated: [(name: String, version: MetadataVersion)] = [(shareVersion, .shareGroups), (streamsVersion, .streamsGroups), (eligibleLeadersVersion, .optionalEligibleLeaders)]
     /// 2: each transaction has an epoch of its own, and clients leave adding partitions to the brokers (KIP-890).
     package static let transactionVersion = "transaction.version"
 }

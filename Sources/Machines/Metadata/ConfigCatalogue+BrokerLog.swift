@@ -22,10 +22,7 @@ extension ConfigCatalogue {
             does: "How long a broker tries to report a failed log directory before it stops.")
         add(
             "cordoned.log.dirs", .list, "", .any, .medium, reach: .perBroker,
-            does: """
-                Log directories that get no new replicas, or * for all. The controller sees only a dynamic \
-                value, which 'needletail cluster cordon' sets.
-                """)
+            does: "Log directories that get no new replicas, or * for all, which 'needletail cluster cordon' sets.")
         add(
             "log.journal.dirs", .list, nil, .any, .medium,
             does: """

@@ -74,6 +74,12 @@ extension Controller {
         if level < 0 { throw refuse("The level must not be negative.") }
         let isMetadata = name == MetadataVersion.feature
         let current = isMetadata ? image.metadataVersion.rawValue : image.features[name] ?? 0
+        if name == FeatureRange.eligibleLeadersVersion, image.metadataVersion < .optionalEligibleLeaders {
+            if level == 1 { return MetadataDecision(reply: .done) }
+            throw refuse("It cannot be changed at this metadata.version. Run: needletail cluster upgrade --finalize")
+        }
+        // Kafka's tools send back the level that they were shown. That must never finalize an upgrade.
+        if isMetadata, level == MetadataVersion.kafkaLevel, image.metadataVersion == .latest { return MetadataDecision(reply: .done) }
         if current == level { return MetadataDecision(reply: .done) }
         if isMetadata, level < current { throw refuse("A finalized metadata.version cannot be downgraded.") }
         for gate in FeatureRange.gated where gate.name == name && level > 0 && image.metadataVersion < gate.version {

@@ -122,7 +122,7 @@ extension Controller {
 
     /// None of its directories is to get new replicas. Their names the broker alone knows: here they are counted.
     private func isCordoned(_ broker: BrokerRegistration) -> Bool {
-        guard let value = image.config(.broker(broker.id))["cordoned.log.dirs"] else { return false }
+        guard let value = image.config(.broker(broker.id))["cordoned.log.dirs"] else { return broker.features.contains(.staticCordon) }
         let cordoned = ConfigDefinition.list(value)
         return cordoned.contains("*") || !cordoned.isEmpty && cordoned.count >= broker.directories.count
     }

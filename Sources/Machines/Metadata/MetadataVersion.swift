@@ -32,11 +32,19 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
 
     package static let clientTelemetry: MetadataVersion = .streamsGroups
 
+    /// The feature's name for clients that are shown `kafkaLevel` as `metadata.version`.
+    package static let qualifiedFeature: String = "needletail.metadata.version"
+    /// Kafka's level for the release whose protocol is served, 4.3-IV0.
+    package static let kafkaLevel: Int16 = 30
+
     /// Followers may ask their leaders to stream.
     package static let streamedReplication: MetadataVersion = .znodeImport
 
     /// Idle logs may be closed, and recorded in `closed-logs`.
     package static let closedLogs: MetadataVersion = .znodeImport
+
+    /// `eligible.leader.replicas.version` is stored, and may be lowered.
+    package static let optionalEligibleLeaders: MetadataVersion = .streamsGroups
 
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 }
@@ -53,6 +61,11 @@ extension ClusterImage {
             .unsupportedVersion,
             "This request needs metadata.version \(version.rawValue). Run: needletail cluster upgrade --finalize"
         )
+    }
+
+    /// If not, clients see partitions as before KIP-966. Elections are the same, since their safety needs the ELR.
+    package var reportsEligibleLeaders: Bool {
+        metadataVersion < .optionalEligibleLeaders || features[FeatureRange.eligibleLeadersVersion] != nil
     }
 
     /// The finalized features as clients see them, sorted by name.

@@ -1,0 +1,45 @@
+import Messages
+import Metadata
+import Vocabulary
+
+/// The supported and finalized features in an ApiVersions response (KIP-584).
+///
+/// Tools built on the Java client turn `metadata.version` into the name of a Kafka release, so that client gets
+/// Kafka's level there, and Needletail's as `needletail.metadata.version`.
+struct FeatureReport {
+    private var supported: [FeatureRange] = FeatureRange.served
+    private var finalized: [(name: String, level: Int16)]
+    private let epoch: Int64
+
+    @_optimize(none)
+    init(_ image: ClusterImage, clientSoftware: String) {
+        finalized = image.finalizedFeatures
+        epoch = image.lastOffset.value
+        if image.metadataVersion < .optionalEligibleLeaders {
+            finalized.append((FeatureRange.eligibleLeadersVersion, 1))
+        }
+        guard clientSoftware == "apache-kafka-java" else { return }
+        let (feature, level) = (MetadataVersion.feature, MetadataVersion.kafkaLevel)
+        func renamed(_ name: String) -> String { name == feature ? MetadataVersion.qualifiedFeature : name }
+        supported = supported.map { FeatureRange(name: renamed($0.name), min: $0.min, max: $0.max) }
+        finalized = finalized.map { (renamed($0.name), $0.level) }
+        supported.append(FeatureRange(name: feature, min: level, max: level))
+        finalized.append((feature, level))
+    }
+
+    @_optimize(none)
+    func add(to response: inout ApiVersionsResponse, version: Int16) {
+        // Version 3 cannot express a range that starts at 0 (KAFKA-17492).
+        response.supportedFeatures = supported.filter { version >= 4 || $0.min > 0 }.map { range in
+            var feature = ApiVersionsResponse.SupportedFeatureKey()
+            (feature.name, feature.minVersion, feature.maxVersion) = (range.name, range.min, range.max)
+            return feature
+        }
+        response.finalizedFeaturesEpoch = epoch
+        response.finalizedFeatures = finalized.map { name, level in
+            var feature = ApiVersionsResponse.FinalizedFeatureKey()
+            (feature.name, feature.minVersionLevel, feature.maxVersionLevel) = (name, level, level)
+            return feature
+        }
+    }
+}
