@@ -94,7 +94,7 @@ def test_an_expired_lock_passes_the_task_on_and_the_late_accept_fails(queue):
     queue.put(b"a")
     late, other = queue.consumer(), queue.consumer()
     (held,) = poll(late)
-    (again,) = drain(other, 1)
+    (again,) = poll(other)
     assert (held.delivery_count(), again.delivery_count()) == (1, 2)
     late.acknowledge(held)
     assert "INVALID_RECORD_STATE" in str(list(late.commit_sync(10).values()))
