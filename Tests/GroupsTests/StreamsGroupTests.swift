@@ -72,6 +72,7 @@ struct StreamsGroupTests {
         #expect(
             fixture.log.isEmpty && fixture.shard.desk.metadataBytes == 0
                 && fixture.shard.desk.consumerCount == 0)
+        #expect(fixture.shard.desk.topologyBytes == 0)
     }
 
     @Test func `a standby becomes active in one step after the owner's session ends`() {
@@ -163,6 +164,10 @@ struct StreamsGroupTests {
             (StreamsClient.part("0", ["absent"], changelogs: ["new"]), .missingSourceTopics),
             (StreamsClient.part("0", ["in", "wide"], joins: true), .incorrectlyPartitionedTopics),
             (StreamsClient.part("0", ["wide"], changelogs: ["log"]), .incorrectlyPartitionedTopics),
+            (
+                StreamsClient.part("0", ["wide"], repartitioned: [("log", 0)], sinks: ["log"]),
+                .incorrectlyPartitionedTopics
+            ),
             (StreamsClient.part("0", [], repartitioned: [("huge", .max)]), .incorrectlyPartitionedTopics),
         ]
         for (part, code) in cases {
@@ -174,6 +179,8 @@ struct StreamsGroupTests {
                     && client.creations.isEmpty)
             #expect(response.heartbeatIntervalMs == (code == .missingSourceTopics ? 5000 : 500))
             client.leave()
+            let shown = fixture.shard.streams.describe("g", forOperator: true)
+            #expect(!shown.problem.isEmpty && !shown.rebalances.contains { $0.cause.contains("absent") })
         }
     }
 
@@ -194,6 +201,48 @@ struct StreamsGroupTests {
             #expect(client.heartbeat().errorCode == ErrorCode.streamsInvalidTopology.rawValue)
         }
         #expect(fixture.log.isEmpty && fixture.shard.count == 0)
+    }
+
+    @Test func `tasks that a member may be starting are not given to another`() {
+        let (a, b) = (StreamsClient("a", fixture), StreamsClient("b", fixture))
+        for client in [a, b] { client.heartbeat() }
+        a.tasks.active.remove(TaskID(subtopology: "0", partition: 3))
+        for client in [a, b] { client.heartbeat() }
+        #expect(b.tasks.active.isEmpty)
+    }
+
+    @Test func `a repartition topic keeps its size when it is the only input`() {
+        let client = StreamsClient("a", fixture)
+        client.topology = [
+            StreamsClient.part("0", ["wide"], sinks: ["log"]),
+            StreamsClient.part("1", [], repartitioned: [("log", 0)]),
+        ]
+        #expect(client.heartbeat().status?.isEmpty == true && client.tasks.active.count == 10)
+    }
+
+    @Test func `many internal partitions are created in several requests`() {
+        let client = StreamsClient("a", fixture)
+        client.topology = [
+            StreamsClient.part("0", [], repartitioned: [("r", 2000)], changelogs: (1...9).map { "c\($0)" })
+        ]
+        client.heartbeat()
+        #expect(client.creations.map(\.topics.count) == [2])
+    }
+
+    @Test func `a removed member can still shut the application down`() {
+        let client = StreamsClient("a", fixture)
+        client.heartbeat()
+        StreamsClient("gone", fixture).heartbeat {
+            ($0.memberEpoch, $0.topology, $0.shutdownApplication) = (-1, nil, true)
+        }
+        #expect(client.heartbeat().status?.map(\.statusCode) == [4])
+    }
+
+    @Test func `full topology memory refuses only streams groups`() {
+        fixture.shard.desk.topologyBytes = GroupDesk.topologyBytesMax
+        #expect(
+            StreamsClient("a", fixture).heartbeat().errorCode == ErrorCode.coordinatorNotAvailable.rawValue)
+        #expect(fixture.shard.takeMembersRefused() && fixture.joined(fixture.join())?.errorCode == 0)
     }
 
     @Test func `the first assignment waits for the initial delay`() {

@@ -52,12 +52,15 @@ final class GroupDesk {
     var consumerGroupSpellings: [EquivalentName: ExactText] = [:]
     /// What members say of themselves, of all groups: kept for as long as they are there, so it has a bound.
     var metadataBytes = 0
+    /// Topologies outlive their members, so they have a limit of their own and cannot keep other groups from joining.
+    var topologyBytes: Int = 0
     /// Members of groups that the broker assigns.
     var consumerCount = 0
     private var chance: SeededGenerator
     private var hasRefusedMembers = false
 
     static let metadataBytesMax = 32 << 20
+    static let topologyBytesMax: Int = 16 << 20
     static let memberBytesMax = 1 << 20
     /// How many protocols a member may know; each is looked at with each request.
     static let protocolsMax = 100
@@ -78,8 +81,8 @@ final class GroupDesk {
     func set(_ timer: GroupTimer, inMs: Int32) { deadlines.set(timer, at: now.instant.adding(milliseconds: Int64(inMs))) }
 
     /// Memory is freed as other members leave, so this refusal is retriable. GROUP_MAX_SIZE_REACHED would stop the consumer.
-    func refusal(toAdd byteCount: Int) -> ErrorCode? {
-        if byteCount <= 0 || metadataBytes + byteCount <= Self.metadataBytesMax { return nil }
+    func refusal(toAdd byteCount: Int, topologyBytes added: Int = 0) -> ErrorCode? {
+        if byteCount <= 0 || metadataBytes + byteCount <= Self.metadataBytesMax, added <= 0 || topologyBytes + added <= Self.topologyBytesMax { return nil }
         hasRefusedMembers = true
         return .coordinatorNotAvailable
     }

@@ -30,6 +30,7 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     package static let latest: MetadataVersion = .streamsGroups
     package static let feature: String = "metadata.version"
 
+    /// Brokers forward ListClients.
     package static let clientTelemetry: MetadataVersion = .streamsGroups
 
     /// The feature's name for clients that are shown `kafkaLevel` as `metadata.version`.

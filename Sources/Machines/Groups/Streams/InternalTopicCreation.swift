@@ -5,6 +5,8 @@ import Vocabulary
 struct InternalTopicCreation {
     private static let timeoutMs: Int32 = 10_000
     private static let retryMs: Int64 = 2000
+    /// The controller limits the size of one request.
+    private static let partitionsPerAttempt: Int = 5000
 
     private(set) var failure: String?
     private var notBefore: Instant?
@@ -22,7 +24,14 @@ struct InternalTopicCreation {
         }
         notBefore = now.adding(milliseconds: Int64(Self.timeoutMs) + Self.retryMs)
         var request = CreateTopicsRequest()
-        (request.topics, request.timeoutMs) = (topics, Self.timeoutMs)
+        request.timeoutMs = Self.timeoutMs
+        var partitions = 0
+        for topic in topics {
+            partitions += Int(topic.numPartitions)
+            if partitions <= Self.partitionsPerAttempt || request.topics.isEmpty {
+                request.topics.append(topic)
+            }
+        }
         return request
     }
 

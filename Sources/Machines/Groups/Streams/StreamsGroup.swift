@@ -28,10 +28,14 @@ final class StreamsGroup: Group {
 
     init(_ id: String, _ desk: GroupDesk) {
         (self.id, self.desk, members, emptySince) = (id, desk, StreamsMembers(desk), desk.now.timestamp)
-        desk.metadataBytes += id.utf8.count + GroupDesk.groupBytes + topology.byteCount
+        desk.metadataBytes += id.utf8.count + GroupDesk.groupBytes
+        desk.topologyBytes += topology.byteCount
     }
 
-    deinit { desk.metadataBytes -= id.utf8.count + GroupDesk.groupBytes + topology.byteCount }
+    deinit {
+        desk.metadataBytes -= id.utf8.count + GroupDesk.groupBytes
+        desk.topologyBytes -= topology.byteCount
+    }
 
     private var settings: StreamsSettings { desk.settings.streams.overridden(by: id, in: desk.image) }
 
@@ -80,7 +84,7 @@ final class StreamsGroup: Group {
         case .targetEpoch(let value): targetEpoch = value ?? targetEpoch
         case .topology(let value):
             let new = value ?? StreamsTopology()
-            desk.metadataBytes += new.byteCount - topology.byteCount
+            desk.topologyBytes += new.byteCount - topology.byteCount
             (topology, cachedLayout, creation) = (new, nil, InternalTopicCreation())
         case .metadata(let id, let value?): change(id) { $0.metadata = value }
         case .target(let id, let value?): change(id) { $0.target = value }
@@ -107,7 +111,7 @@ final class StreamsGroup: Group {
                 StreamsEpoch(
                     number: epoch.number % .max + 1, topicsHash: layout.topicsHash,
                     standbyReplicas: settings.standbyReplicas)))
-        desk.note(id, epoch.number, cause + (layout.problem.map { ". " + $0.detail } ?? ""))
+        desk.note(id, epoch.number, cause + (layout.problem.map { "; " + $0.summary } ?? ""))
     }
 
     // MARK: - Membership
@@ -213,7 +217,7 @@ final class StreamsGroup: Group {
     }
 
     func requestShutdown(by member: StreamsMember) {
-        if shutdown != nil { return }
+        if shutdown != nil || isEmpty { return }
         shutdown = StreamsStatus(
             .shutdownApplication, "All instances must stop, at the request of \(member.name).")
         desk.note(id, epoch.number, "\(member.name) requested the shutdown of the application")

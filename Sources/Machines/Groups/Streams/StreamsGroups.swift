@@ -3,7 +3,7 @@ package import Messages
 import Vocabulary
 import Wire
 
-/// Validates the requests for the streams groups of one `GroupShard`. A rejected request changes nothing.
+/// Validates the requests for the streams groups of one `GroupShard`.
 package final class StreamsGroups {
     private static let memberBytesMax: Int = 16 << 10
 
@@ -37,12 +37,14 @@ package final class StreamsGroups {
             try Self.check(request)
             let group = try group(for: request)
             let known = group?.members[request.memberId]
+            var member = known ?? StreamsMember(id: request.memberId)
+            member.update(from: request, caller)
+            // A thread that has failed may have lost its membership already.
+            if request.memberEpoch < 0, request.shutdownApplication { group?.requestShutdown(by: member) }
             if known == nil, request.memberEpoch != 0 {
                 throw .unknownMember(request.memberId, of: request.groupId)
             }
-            var member = known ?? StreamsMember(id: request.memberId)
             if request.memberEpoch < 0 {
-                if request.shutdownApplication { group?.requestShutdown(by: member) }
                 group?.remove(member.id, because: "left")
                 (response.memberId, response.memberEpoch) = (member.id, request.memberEpoch)
                 return (response, nil)
@@ -51,7 +53,6 @@ package final class StreamsGroups {
             guard member.accepts(epoch: request.memberEpoch, owned: owned) else {
                 throw .fenced(.streams, epoch: request.memberEpoch, known: member.current.epoch)
             }
-            member.update(from: request, caller)
             let topology = try newTopology(in: request, for: group)
             try checkLimits(member, topology, of: request.groupId, group)
 
@@ -148,10 +149,13 @@ package final class StreamsGroups {
             member.byteCount <= Self.memberBytesMax,
             "The member's ids and tags exceed \(Self.memberBytesMax) bytes.")
         var added = member.byteCount - (known?.byteCount ?? 0)
-        if let topology { added += topology.byteCount - (group?.topology.byteCount ?? 0) }
+        let topologyBytes = topology.map { $0.byteCount - (group?.topology.byteCount ?? 0) } ?? 0
         if group == nil { added += id.utf8.count + GroupDesk.groupBytes }
-        if let error = desk.refusal(toAdd: added) {
-            throw GroupRefusal(error, "The coordinator has reached its memory limit for group members.")
+        if let error = desk.refusal(toAdd: added, topologyBytes: topologyBytes) {
+            throw GroupRefusal(
+                error,
+                "The coordinator has reached its memory limit for members or topologies. Delete unused groups."
+            )
         }
     }
 }

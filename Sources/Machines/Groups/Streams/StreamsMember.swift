@@ -73,9 +73,9 @@ struct StreamsMember {
         to targetEpoch: Int32, owned: TaskSet?, isFree: (TaskID, _ asActive: Bool) -> Bool
     ) -> Assignment {
         if current.state == .stable, current.epoch == targetEpoch { return current }
+        /// All or none: a member that reports one of them may be about to start the others.
         func stillOwned(_ tasks: TaskSet) -> TaskSet {
-            guard let all = owned?.all else { return tasks }
-            return TaskSet(active: tasks.active.intersection(all), standby: tasks.standby.intersection(all))
+            owned?.all.isDisjoint(with: tasks.all) == true ? TaskSet() : tasks
         }
         guard stillOwned(current.revoking).isEmpty else { return current }
 

@@ -12,6 +12,16 @@ struct StreamsStatus: Error {
 
     init(_ code: Code, _ detail: String) { (self.code, self.detail) = (code, detail) }
 
+    /// Without topic names, for the rebalance history, which needs no permission on topics.
+    var summary: String {
+        switch code {
+        case .missingSourceTopics: "source topics are missing"
+        case .incorrectlyPartitionedTopics: "topics have the wrong number of partitions"
+        case .missingInternalTopics: "internal topics are missing"
+        case .staleTopology, .shutdownApplication, .assignmentDelayed: detail
+        }
+    }
+
     var encoded: StreamsGroupHeartbeatResponse.Status {
         var status = StreamsGroupHeartbeatResponse.Status()
         (status.statusCode, status.statusDetail) = (code.rawValue, detail)

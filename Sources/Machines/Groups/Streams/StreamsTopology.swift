@@ -69,7 +69,16 @@ struct StreamsTopology: Equatable {
 
     init(_ stored: Stored = Stored()) {
         self.stored = stored
-        byteCount = 4 * stored.size(version: 0)
+        byteCount = stored.subtopologies.reduce(3 * stored.size(version: 0)) { sum, part in
+            let topics = part.repartitionSourceTopics + part.stateChangelogTopics
+            let lists: [Int] =
+                [4, part.sourceTopics.count, part.repartitionSinkTopics.count]
+                + topics.map { 2 + $0.topicConfigs.count }
+            let groups: [Int] = part.copartitionGroups.map {
+                1 + $0.sourceTopics.count + $0.repartitionSourceTopics.count
+            }
+            return sum + 100 * (lists + groups).reduce(0, +)
+        }
         subtopologies = stored.subtopologies.map(Subtopology.init).sorted { $0.id < $1.id }
         var (readers, names) = ([ExactText: Int](), [String]())
         for (index, subtopology) in subtopologies.enumerated() {
@@ -93,6 +102,9 @@ struct StreamsTopology: Equatable {
             throw Self.invalid("it has too many elements")
         }
         self.init(stored)
+        guard byteCount <= GroupDesk.topologyBytesMax / 4 else {
+            throw Self.invalid("it has too many elements")
+        }
         try validate()
     }
 

@@ -36,6 +36,7 @@ struct TaskLayout {
                 .missingSourceTopics, "These source topics do not exist: \(StreamsStatus.list(missing)).")
         }
         partitionCounts = topology.partitionCounts { image.topic(named: $0)?.partitionCount ?? 0 }
+        let derived = partitionCounts
         var adjustable: Set<String> = []
         for topic in topology.subtopologies.flatMap(\.repartitionSources) {
             if topic.partitions > 0 {
@@ -58,6 +59,14 @@ struct TaskLayout {
             }
             for topic in group { partitionCounts[topic] = count }
             adjustable.subtract(group)
+        }
+        // The Java client stalls on a task that lacks one of its inputs, so a kept size must not cause that.
+        for subtopology in topology.subtopologies
+        where Set(subtopology.inputs.map { partitionCounts[$0] }).count > 1 {
+            let joined = Set(subtopology.copartitioned.joined())
+            for topic in subtopology.repartitionSources where !joined.contains(topic.name) {
+                try Self.check(topic.name, has: derived[topic.name] ?? 0, image)
+            }
         }
     }
 
