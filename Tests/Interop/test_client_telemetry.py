@@ -75,7 +75,10 @@ class Pusher:
 
 
 def test_librdkafka_reports_metrics_and_latency_until_its_subscription_is_deleted(cluster):
-    subscribe(cluster, "shop", "--metrics", "*", "--interval", "300ms")
+    wanted = ["producer.", "consumer.connection."]
+    subscribe(
+        cluster, "shop", "--metrics", ",".join(f"org.apache.kafka.{name}" for name in wanted), "--interval", "300ms"
+    )
     producer = Producer(cluster.client_config({"client.id": "shop-writer"}))
     with Consumer(cluster.client_config({"client.id": "shop-reader", "group.id": "shop"})) as consumer:
         consumer.subscribe(["orders"])
@@ -93,6 +96,7 @@ def test_librdkafka_reports_metrics_and_latency_until_its_subscription_is_delete
         assert (created.labels["principal"], created.value >= 3) == ("User:ANONYMOUS", True)
         read = eventually(lambda: exported(cluster, "shop-reader"))
         assert read["kafka_client_consumer_connection_creation_total"].labels["group_id"] == "shop"
+        assert all("_connection_" in name for name in read)
         for server in cluster.servers:
             assert not logged(server, "client telemetry", "shop-")
         cluster.tool("client", "subscription", "delete", "shop")
@@ -111,6 +115,13 @@ def test_subscriptions_are_validated_listed_and_combined(cluster):
     assert pusher.push() == "UNKNOWN_SUBSCRIPTION_ID"
     changed = pusher.get()
     assert (changed["requestedMetrics"], changed["pushIntervalMs"]) == (["more.", "test."], 30_000)
+
+
+def test_librdkafka_is_asked_for_all_metrics_at_least_every_five_minutes(cluster):
+    client = Client(cluster.servers[0].address, "manual")
+    client.call("ApiVersions", 3, clientSoftwareName="librdkafka", clientSoftwareVersion="2.5.0")
+    response = client.call("GetTelemetrySubscriptions", 0)
+    assert (response["requestedMetrics"], response["pushIntervalMs"]) == (["*"], 300_000)
 
 
 def test_requests_are_paced_and_end_with_a_terminating_push(cluster):

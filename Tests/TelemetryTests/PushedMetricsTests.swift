@@ -65,9 +65,9 @@ struct PushedMetricsTests {
             prefix: "a")
         #expect(lines(pushed) == [#"kafka_client_a_b,group_id="g" 1.0"#])
         #expect(pushed.dropped == [.duplicate: 2, .unrequested: 1, .unsupported: 2, .invalid: 4])
-        let many = try decode(metric("a", (0..<1005).flatMap { point(1, [("k", "\($0)")]) }))
+        let many = try decode(metric("a", (0..<1005).flatMap { point(1, [("partition", "\($0)")]) }), sample)
         #expect(many.series.count == 1000)
-        #expect(many.dropped == [.clientLimit: 5])
+        #expect(many.dropped == [.clientLimit: 8] && many.latencyMs.average == 2.5)
     }
 
     @Test func `a mutated push is rejected or yields valid series`() {

@@ -39,7 +39,7 @@ package final class GetTelemetrySubscriptionsHandler: AnyBrokerHandler {
         let requested = session.instance.requested
         var response = GetTelemetrySubscriptionsResponse()
         (response.clientInstanceId, response.subscriptionId) = (id, requested.subscriptionID(for: id))
-        response.requestedMetrics = requested.prefixes.map(\.text)
+        response.requestedMetrics = requested.prefixesForClient
         response.pushIntervalMs = requested.intervalMs
         response.acceptedCompressionTypes = [Codec.zstd, .lz4, .gzip, .snappy].map { Int8($0.rawValue) }
         response.telemetryMaxBytes = Int32(clamping: sessions.bytesMax)

@@ -17,12 +17,14 @@ package struct PushedMetrics: Sendable {
         case exponentialHistogram, summary
     }
 
-    package static let pointsMax: Int = 1000
+    private static let seriesMax: Int = 1000
+    private static let pointsMax: Int = 10_000
 
     package private(set) var series: [Series] = []
     package private(set) var dropped: [DropReason: Int] = [:]
     private let requested: RequestedMetrics
     private var keys: Set<Series.Key> = []
+    private var partitionSeries: [Series] = []
     private var pointCount: Int = 0
 
     /// - Parameter bytesMax: after decompression.
@@ -40,6 +42,13 @@ package struct PushedMetrics: Sendable {
             }
         } catch {
             throw error as? RecordError == .tooLarge(limit: bytesMax) ? .tooLarge : .malformed
+        }
+        // A consumer of many partitions keeps its totals and latencies.
+        series += partitionSeries
+        partitionSeries = []
+        if series.count > Self.seriesMax {
+            dropped[.clientLimit, default: 0] += series.count - Self.seriesMax
+            series = Array(series.prefix(Self.seriesMax))
         }
     }
 
@@ -70,7 +79,7 @@ package struct PushedMetrics: Sendable {
             if field.number == 1 { name = field.text }
             if Kind(rawValue: field.number) != nil { data = field }
         }
-        guard let data else { return }
+        guard let data, !requested.filtersOnBroker || requested.includes(name) else { return }
         var (isSupported, isCounter) = (data.number == Kind.gauge.rawValue, false)
         if data.number == Kind.sum.rawValue {
             // Clients are asked for cumulative sums, since a scraper would miss deltas.
@@ -108,7 +117,11 @@ package struct PushedMetrics: Sendable {
         guard let value, let labels = Series.labels(attributes) else { return .invalid }
         let key = Series.Key(name: name, labels: labels)
         guard keys.insert(key).inserted else { return .duplicate }
-        series.append(Series(key: key, value: value))
+        if attributes.contains(where: { $0.key == "partition" }) {
+            partitionSeries.append(Series(key: key, value: value))
+        } else {
+            series.append(Series(key: key, value: value))
+        }
         return nil
     }
 

@@ -135,8 +135,9 @@ package struct SeriesStore: Sendable {
         principal.addresses.max { ($0.value.cost, $0.key) < ($1.value.cost, $1.key) }?.value
     }
 
+    /// Looks at a sample, because an address can have thousands of instances.
     private func victim(at address: AddressShare) -> Entry? {
-        address.instances.compactMap { entries[$0] }.max { $0.evictionRank < $1.evictionRank }
+        address.instances.prefix(32).compactMap { entries[$0] }.max { $0.evictionRank < $1.evictionRank }
     }
 
     private mutating func remove(labels: ExactText) {

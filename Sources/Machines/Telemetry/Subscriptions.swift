@@ -10,11 +10,19 @@ package struct RequestedMetrics: Equatable, Sendable {
 
     /// Sorted. `*` alone stands for all metrics.
     package let prefixes: [ExactText]
+    /// At most the default, as in Kafka. librdkafka's timer overflows at 36 minutes, and then pushes without a pause.
     package let intervalMs: Int32
+    /// The client is asked for everything, and the broker applies the prefixes.
+    let filtersOnBroker: Bool
 
-    package init(prefixes: [ExactText], intervalMs: Int32) {
+    package init(prefixes: [ExactText], intervalMs: Int32, filtersOnBroker: Bool = false) {
+        self.filtersOnBroker = filtersOnBroker
         self.prefixes = prefixes.contains("*") ? ["*"] : Set(prefixes).sorted()
-        self.intervalMs = intervalMs
+        self.intervalMs = min(intervalMs, Self.defaultIntervalMs)
+    }
+
+    package var prefixesForClient: [String] {
+        filtersOnBroker && !prefixes.isEmpty ? ["*"] : prefixes.map(\.text)
     }
 
     /// How long a push stays valid, as in Kafka.
@@ -80,9 +88,14 @@ package struct Subscriptions {
         let matching = subscriptions.values.filter {
             $0.selectors?.allSatisfy { $0.pattern.matches(attributes[$0.attribute] ?? "") } ?? false
         }
+        // librdkafka has few metrics. Before 2.11 it honours only the last prefix, and if that matches none, it sends a
+        // malformed push or aborts (librdkafka #5105, #4912, #4833).
+        let software =
+            (attributes["client_software_name"] ?? "") + (attributes["client_software_version"] ?? "")
         return RequestedMetrics(
             prefixes: matching.flatMap(\.prefixes),
-            intervalMs: matching.map(\.intervalMs).min() ?? RequestedMetrics.defaultIntervalMs)
+            intervalMs: matching.map(\.intervalMs).min() ?? RequestedMetrics.defaultIntervalMs,
+            filtersOnBroker: software.contains("rdkafka") || software.hasPrefix("confluent-kafka"))
     }
 
     /// The controller checks the attributes, and that each entry has two parts.
