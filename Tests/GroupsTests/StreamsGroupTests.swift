@@ -245,6 +245,20 @@ struct StreamsGroupTests {
         #expect(fixture.shard.takeMembersRefused() && fixture.joined(fixture.join())?.errorCode == 0)
     }
 
+    @Test func `restarted processes get their former tasks, in any order`() {
+        fixture.shard.configure(GroupSettings())
+        func run(_ processes: [String]) -> [TaskSet] {
+            let clients = processes.enumerated().map { StreamsClient("m\($0)", process: $1, fixture) }
+            converge(clients)
+            fixture.sleep(ms: 3000)
+            converge(clients)
+            defer { for client in clients { client.leave() } }
+            return clients.map(\.tasks)
+        }
+        let before = run(["p", "q"])
+        #expect(before[0].active.count == 2 && run(["q", "p"]) == before.reversed())
+    }
+
     @Test func `the first assignment waits for the initial delay`() {
         fixture.shard.configure(GroupSettings())
         let (a, b) = (StreamsClient("a", fixture), StreamsClient("b", fixture))

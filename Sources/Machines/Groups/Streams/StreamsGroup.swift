@@ -21,6 +21,7 @@ final class StreamsGroup: Group {
     private var cachedEndpoints:
         (directory: [StreamsGroupHeartbeatResponse.EndpointToPartitions], epoch: Int32) = ([], 0)
     private var creation: InternalTopicCreation = InternalTopicCreation()
+    private var departed: DepartedProcesses = DepartedProcesses()
     private var assignsNotBefore: Instant?
     /// Holds until the group is empty.
     private var shutdown: StreamsStatus?
@@ -141,7 +142,7 @@ final class StreamsGroup: Group {
         let eligible = all.filter { !isStale($0) }
         let tasks = TaskAssignor.assign(
             layout.subtopologies,
-            to: eligible.map { .init(process: $0.metadata.processId.exact, previous: $0.target) },
+            to: departed.candidates(for: eligible),
             standbyReplicas: Int(epoch.standbyReplicas))
         for (member, target) in Array(zip(eligible, tasks)) + all.filter(isStale).map({ ($0, TaskSet()) })
         where member.target != target {
@@ -225,6 +226,7 @@ final class StreamsGroup: Group {
 
     func remove(_ memberID: String, because cause: String) {
         guard let member = members[memberID] else { return }
+        departed.remember(member, layout)
         raiseEpoch(because: "\(member.name) \(cause)")
         write(
             .current(member: memberID, nil), .target(member: memberID, nil), .metadata(member: memberID, nil))

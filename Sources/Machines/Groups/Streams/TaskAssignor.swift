@@ -103,8 +103,9 @@ struct TaskAssignor {
             return false
         }
 
-        // In this order, a member that loses tasks loses some of each subtopology.
-        var open = tasks.sorted { ($0.partition, $0.subtopology) < ($1.partition, $1.subtopology) }
+        // In this order, a member gives up first the tasks whose state others have, and some of each subtopology.
+        var open = tasks.map { (previousStandbys[$0]?.count ?? 0, $0.partition, $0) }.sorted { $0 < $1 }.map(
+            \.2)
         open = open.filter { task in !(previousOwners[task].map { offer(task, to: $0) } ?? false) }
         open = open.filter { task in !membersWithState(of: task).contains { offer(task, to: $0) } }
         var threads = processes.map { $0[...] }
@@ -121,7 +122,8 @@ struct TaskAssignor {
 
     private mutating func assignStandby(_ tasks: [TaskID], copies: Int) {
         if copies <= 0 { return }
-        let quota = (placements.count + tasks.count * copies + result.count - 1) / result.count
+        var (quota, extras) = (placements.count + tasks.count * copies).quotientAndRemainder(
+            dividingBy: result.count)
         func load(of member: Int) -> Int { result[member].active.count + result[member].standby.count }
         func needsCopy(_ task: TaskID) -> Bool { placements[task, default: []].count <= copies }
         func has(_ task: TaskID, _ process: Int) -> Bool { placements[task, default: []].contains(process) }
@@ -131,7 +133,10 @@ struct TaskAssignor {
         }
         for task in tasks {
             for member in membersWithState(of: task)
-            where needsCopy(task) && load(of: member) < quota && !has(task, processOfMember[member]) {
+            where needsCopy(task) && load(of: member) < quota + min(extras, 1)
+                && !has(task, processOfMember[member])
+            {
+                if load(of: member) == quota { extras -= 1 }
                 give(task, to: member)
             }
         }
