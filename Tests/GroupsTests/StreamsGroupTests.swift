@@ -265,6 +265,7 @@ struct StreamsGroupTests {
         for client in [a, b] {
             #expect(client.heartbeat().status?.map(\.statusCode) == [5] && client.tasks.isEmpty)
         }
+        #expect(a.heartbeat().heartbeatIntervalMs >= 3000)
         fixture.sleep(ms: 3000)
         for client in [a, b] {
             #expect(client.heartbeat().status?.isEmpty == true && client.tasks.active.count == 2)

@@ -1,3 +1,4 @@
+import Messages
 import Vocabulary
 
 /// The tasks of recently removed members. A process that restarts keeps its id, and their state on its disk.

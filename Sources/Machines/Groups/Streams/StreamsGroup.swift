@@ -190,7 +190,11 @@ final class StreamsGroup: Group {
             return response
         }
         response.status = problems.map(\.encoded)
-        if targetEpoch != epoch.number, next.assigned.isEmpty {
+        if targetEpoch != epoch.number, next.assigned.isEmpty, let assignsNotBefore {
+            // Nothing changes until then, and the Java client logs a warning for each response with a status.
+            let waitMs = Int32(clamping: assignsNotBefore.milliseconds(since: desk.now.instant) + 5)
+            response.heartbeatIntervalMs = max(
+                response.heartbeatIntervalMs, min(waitMs, settings.heartbeatIntervalMs))
             response.status?.append(
                 StreamsStatus(
                     .assignmentDelayed, "The group is waiting for more members before it assigns tasks."
