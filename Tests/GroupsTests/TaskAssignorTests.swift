@@ -36,6 +36,8 @@ struct TaskAssignorTests {
                     == parts[1].tasks.flatMap { repeatElement($0, count: copies) })
             let counts = result.map(\.active.count)
             #expect(counts.max()! - counts.min()! <= 1)
+            let stateful = result.map { $0.active.count { $0.subtopology == "1" } }
+            #expect(stateful.max()! - stateful.min()! <= 1)
             for threads in processes {
                 let (active, standby) = (threads.flatMap(\.active), threads.flatMap(\.standby))
                 let excess: Int = active.count * members.count - tasks.count * threads.count

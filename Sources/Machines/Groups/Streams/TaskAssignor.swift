@@ -3,9 +3,9 @@ import Vocabulary
 
 /// The sticky assignor of streams groups. A member is a thread, and the threads of a process share their state on disk.
 ///
-/// The members' counts of active tasks differ by at most one, and each process gets its proportional share. Within
-/// those limits a task stays with its member, or else goes to a process that has its state. No process gets two
-/// copies of a task.
+/// The members' counts of active tasks differ by at most one, and so do their counts of stateful ones. Each process gets
+/// its proportional share. Within those limits a task stays with its member, or else goes to a process that has its
+/// state. No process gets two copies of a task.
 struct TaskAssignor {
     struct Subtopology {
         let id: ExactText
@@ -31,6 +31,34 @@ struct TaskAssignor {
         }
     }
 
+    /// Each member may have `base` tasks. The remainder is shared among the processes by their threads, and fractions go
+    /// to the first processes that need them.
+    private struct Quota {
+        let base: Int
+        private var shares: [(quotient: Int, remainder: Int)]
+        private var fractions: Int
+
+        init(tasks: Int, _ processes: [[Int]]) {
+            let members = processes.joined().count
+            base = tasks / members
+            shares = processes.map { (tasks % members * $0.count).quotientAndRemainder(dividingBy: members) }
+            fractions = shares.reduce(tasks % members) { $0 - $1.quotient }
+        }
+
+        /// Whether a member with so many tasks gets another. One that is refused is always refused.
+        mutating func take(having count: Int, in process: Int) -> Bool {
+            if count != base { return count < base }
+            if shares[process].quotient > 0 {
+                shares[process].quotient -= 1
+                return true
+            }
+            guard shares[process].remainder > 0, fractions > 0 else { return false }
+            shares[process].remainder = 0
+            fractions -= 1
+            return true
+        }
+    }
+
     /// The members of each process.
     private let processes: [[Int]]
     private var processOfMember: [Int]
@@ -46,9 +74,19 @@ struct TaskAssignor {
     {
         if members.isEmpty { return [] }
         var assignor = TaskAssignor(members)
-        assignor.assignActive(subtopologies.flatMap(\.tasks))
+        let stateful = subtopologies.filter(\.isStateful).flatMap(\.tasks)
+        let stateless = subtopologies.filter { !$0.isStateful }.flatMap(\.tasks)
+        var total = Quota(tasks: stateful.count + stateless.count, assignor.processes)
+        var own = Quota(tasks: stateful.count, assignor.processes)
+        // With the same base, the two quotas would compete for the remainder.
+        if own.base < total.base {
+            assignor.assignActive(stateful, within: &own)
+        } else {
+            assignor.assignActive(stateful, within: &total)
+        }
+        assignor.assignActive(stateless, within: &total)
         assignor.assignStandby(
-            subtopologies.filter(\.isStateful).flatMap(\.tasks),
+            stateful,
             copies: min(standbyReplicas, assignor.processes.count - 1))
         return assignor.result
     }
@@ -74,22 +112,15 @@ struct TaskAssignor {
         (previousOwners[task].map { [$0] } ?? []) + (previousStandbys[task] ?? [])
     }
 
-    private mutating func assignActive(_ tasks: [TaskID]) {
-        let (base, remainder) = tasks.count.quotientAndRemainder(dividingBy: result.count)
-        // The remainder is shared among the processes by their threads. Fractions go to the first that need them.
-        var shares = processes.map { (remainder * $0.count).quotientAndRemainder(dividingBy: result.count) }
-        var fractions = shares.reduce(remainder) { $0 - $1.quotient }
-        /// A member that is full stays full.
+    private mutating func assignActive(_ tasks: [TaskID], within quota: inout Quota) {
+        // Only so many of these tasks may be above a base, even if the quota covers others too.
+        var extras = placements.count + tasks.count - quota.base * result.count
         func offer(_ task: TaskID, to member: Int) -> Bool {
             let (count, process) = (result[member].active.count, processOfMember[member])
-            if count == base, shares[process].quotient > 0 {
-                shares[process].quotient -= 1
-            } else if count == base, shares[process].remainder > 0, fractions > 0 {
-                shares[process].remainder = 0
-                fractions -= 1
-            } else if count >= base {
+            guard count < quota.base || extras > 0, quota.take(having: count, in: process) else {
                 return false
             }
+            if count == quota.base { extras -= 1 }
             result[member].active.insert(task)
             placements[task] = [process]
             return true
