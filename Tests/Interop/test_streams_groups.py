@@ -18,6 +18,7 @@ PROPERTIES = {
     "authorizer.class.name": AUTHORIZER,
     "allow.everyone.if.no.acl.found": "true",
     "http.api.allow.anonymous": "true",
+    "http.metrics.allow.anonymous": "true",
     "auto.create.topics.enable": "false",
     "offsets.topic.num.partitions": 2,
     "transaction.state.log.num.partitions": 1,
