@@ -51,6 +51,12 @@ struct ReplicaPlacementTests {
         }
     }
 
+    @Test(arguments: 1...12)
+    func `the brokers of a rack get the same number of replicas`(rounds: Int) throws {
+        let placed = try place(try Cluster.of(6, racks: ["a", "b", "b", "a", "c", "c"]), partitions: Int32(6 * rounds), replicas: 3)
+        #expect(Dictionary(grouping: placed.joined()) { $0 }.values.allSatisfy { $0.count == 3 * rounds })
+    }
+
     @Test func `fenced brokers get a replica only when others do not suffice, and are not in sync`() throws {
         var cluster = try Cluster.of(3)
         try cluster.fence(2)

@@ -52,10 +52,28 @@ struct ReplicaPlacement {
                 problem + "The target replication factor of \(replicas) cannot be reached because only "
                     + "\(candidates.count) broker(s) are registered or some brokers have all their log directories cordoned.")
         }
-        return (0..<count).map { _ in placeOne(replicas: replicas) }
+        var placed = (0..<count).map { _ in placeOne(replicas: replicas) }
+        for index in placed.indices.reversed() { evenFollowers(&placed[index]) }
+        return placed.map { $0.map { candidates[$0].id } }
     }
 
-    private mutating func placeOne(replicas: Int) -> [BrokerID] {
+    /// A leader is chosen regardless of its load, so a broker can end up with two replicas more than an equivalent one.
+    private mutating func evenFollowers(_ chosen: inout [Int]) {
+        for place in chosen.indices.dropFirst() {
+            let old = candidates[chosen[place]]
+            let lighter = candidates.indices.first { index in
+                let new = candidates[index]
+                return new.replicas + 2 <= old.replicas && !chosen.contains(index)
+                    && (new.rack, new.isActive, new.isDemoted) == (old.rack, old.isActive, old.isDemoted)
+            }
+            guard let lighter else { continue }
+            candidates[chosen[place]].replicas -= 1
+            candidates[lighter].replicas += 1
+            chosen[place] = lighter
+        }
+    }
+
+    private mutating func placeOne(replicas: Int) -> [Int] {
         var chosen: [Int] = []
         var racks: Set<ExactText?> = []
         for place in 0..<replicas {
@@ -66,7 +84,7 @@ struct ReplicaPlacement {
             candidates[next].replicas += 1
             if place == 0 { candidates[next].leaders += 1 }
         }
-        return chosen.map { candidates[$0].id }
+        return chosen
     }
 
     /// Active before fenced, a new rack before a used one, the least loaded first; then by chance.
