@@ -9,7 +9,7 @@ struct GroupDetailTests {
     private let caller = Caller(id: 0, version: 1, clientID: "c", host: "/h")
 
     @discardableResult
-    private func heartbeat(_ fixture: Fixture, _ member: String, epoch: Int32)
+    private func heartbeat(_ fixture: Fixture, _ member: String, epoch: Int32, viewer: TopicViewer? = nil)
         -> ConsumerGroupHeartbeatResponse
     {
         var request = ConsumerGroupHeartbeatRequest()
@@ -18,7 +18,7 @@ struct GroupDetailTests {
             10_000, [], "t.*"
         )
         defer { fixture.settle() }
-        return fixture.shard.heartbeat(request, caller)
+        return fixture.shard.heartbeat(request, caller, viewer: viewer)
     }
 
     @Test func `a pattern takes new topics after its group was empty`() throws {
@@ -33,6 +33,14 @@ struct GroupDetailTests {
         fixture.sleep(ms: 3000)
         #expect(
             heartbeat(fixture, "b", epoch: epoch).assignment?.topicPartitions.map(\.partitions) == [[0, 1]])
+    }
+
+    @Test func `a pattern that matches only hidden topics causes no rebalance`() {
+        let fixture = Fixture { $0.consumer.authorizesPatterns = true }
+        fixture.makeTopic("t", TopicID(high: 1, low: 1), 2)
+        heartbeat(fixture, "a", epoch: 0, viewer: TopicViewer(principal: "p", address: "h") { _, _ in false })
+        fixture.sleep(ms: 3000)
+        #expect(fixture.shard.describeConsumers("g").groupEpoch == 1)
     }
 
     @Test func `a classic member gets an id for a consumer group unless migration is disabled`() {

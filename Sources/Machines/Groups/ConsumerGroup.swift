@@ -196,19 +196,17 @@ final class ConsumerGroup {
         }.sorted()
     }
 
-    /// - Returns: whether that is not what it was.
+    /// - Returns: whether any member's topics have changed.
     func found(_ topics: [ExactText: [ExactText]], visible: [PatternView: [ExactText]], in image: ClusterImage) -> Bool {
+        let before = members.mapValues { matches(of: $0) ?? [] }
         (patternTopics, aclGeneration) = (image.topicIDs, image.acls.generation)
         // Who came with it waits for the first assignment that knows what it means.
         if hasNewPatterns { assignedAt = nil }
-        let before = patterns
         for (pattern, names) in topics { patterns[pattern] = names }
         for pattern in patterns.keys where patternCounts[pattern] == nil { patterns[pattern] = nil }
-        // A view without an earlier result replaces the topics that its members have kept, even if it is empty.
-        let haveViewsChanged = visible.contains { visibleTopics[$0.key] != $0.value }
         let used = Set(members.values.compactMap { PatternView(of: $0) })
         visibleTopics = visibleTopics.filter { topics[$0.key.pattern] == nil }.merging(visible) { $1 }.filter { used.contains($0.key) }
-        return haveViewsChanged || patterns.contains { before[$0.key] ?? [] != $0.value }
+        return members.contains { before[$0.key] != matches(of: $0.value) ?? [] }
     }
 
     /// - Returns: whether topics that members read have come, gone or grown since the last look.
