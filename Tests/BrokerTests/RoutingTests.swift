@@ -21,7 +21,7 @@ struct RoutingTests {
         let produce = try #require(answer.apiKeys.first { $0.apiKey == 0 })
         #expect(produce.minVersion == 0)
         #expect(produce.maxVersion == ProduceRequest.validVersions.upperBound)
-        #expect(!keys.contains(ApiKey.streamsGroupHeartbeat.rawValue), "streams groups are not served")
+        #expect(!keys.contains(ApiKey.vote.rawValue), "Kafka's quorum APIs are not served")
     }
 
     @Test func `a version from the future is answered in version 0 (KIP-511)`() throws {
