@@ -1,6 +1,7 @@
 """Streams groups with ACLs, transactions, restarts, the CLI, the console and the metrics."""
 
 import json
+import re
 from contextlib import closing, nullcontext
 
 import pytest
@@ -76,6 +77,7 @@ def test_tools_show_tasks_lag_and_problems(cluster):
     (member,) = described["members"]
     assert (described["type"], described["state"], len(member["partitions"])) == ("streams", "Stable", 3)
     assert (member["streams"]["activeTasks"], member["streams"]["endpoint"]) == (["0_0", "0_1"], "app:8080")
+    assert "differ in partition count" in described["problem"]
     text = cluster.tool("group", "describe", app.name, stalled.name)
     assert "0_0,0_1" in text and "NotReady" in text and "replication factor" in text and "\x1b" not in text
     assert "streams" in cluster.tool("group", "list")
@@ -104,8 +106,12 @@ def test_internal_topics_need_the_members_permissions(cluster):
     acl("add", "--operation", "describe", "--topic", "guarded")
     app = Application(cluster, name="guarded")
     assert "needs CREATE on guarded" in app.status() and "guarded" not in cluster.topics()
-    acl("add", "--operation", "create", "--topic", "guarded")
+    acl("add", "--operation", "create", "--topic", "guarded", "--prefixed")
+    own = {"name": "guarded-too", "numPartitions": 1, "replicationFactor": 1}
+    (created,) = call(cluster.servers[0], "CreateTopics", 7, topics=[own])["topics"]
+    assert (error(created), error(created, "topicConfigErrorCode")) == ("NONE", "TOPIC_AUTHORIZATION_FAILED")
     app.run()
+    assert not re.search("createTopics.*AUTHORIZATION", http_get(cluster.servers[0], "/metrics")[1])
     acl("add", "--deny", "--operation", "describe", "--topic", "guarded")
     hidden = app.group.call("StreamsGroupDescribe", 0, "groups", groupIds=[app.name])
     assert (error(hidden), hidden["topology"], hidden["members"]) == ("TOPIC_AUTHORIZATION_FAILED", None, [])

@@ -37,6 +37,8 @@ struct ErrorCodeRenderer {
 
     private func holdsErrorCode(_ field: FieldModel) -> Bool {
         if let nested = structure(of: field.type) { return nested.fields.contains(where: holdsErrorCode) }
+        // The topic was created, and only its configs are withheld.
+        if field.name == "topicConfigErrorCode" { return false }
         return field.type == .int16 && (field.name == "errorCode" || field.name.hasSuffix("ErrorCode"))
     }
 

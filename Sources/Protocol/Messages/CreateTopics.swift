@@ -236,9 +236,6 @@ package struct CreateTopicsResponse: ResponseMessage {
     package func forEachErrorCode(version: Int16, _ visit: (Int16) -> Void) {
         for element0 in self.topics {
             if element0.errorCode != 0 { visit(element0.errorCode) }
-            if version >= 5 {
-                if element0.topicConfigErrorCode != 0 { visit(element0.topicConfigErrorCode) }
-            }
         }
     }
 

@@ -24,7 +24,7 @@ extension StreamsGroup {
         }
         group.topology = shown
         guard let history else { return group }
-        group.problem = problems.map(\.detail).joined(separator: " ")
+        group.problem = (problems.map(\.detail) + [layout.warning].compactMap { $0 }).joined(separator: " ")
         group.rebalances = history.map {
             var entry = Response.Rebalance()
             (entry.epoch, entry.time, entry.cause) = ($0.epoch, $0.at.milliseconds, $0.cause)

@@ -112,7 +112,8 @@ final class StreamsGroup: Group {
                 StreamsEpoch(
                     number: epoch.number % .max + 1, topicsHash: layout.topicsHash,
                     standbyReplicas: settings.standbyReplicas)))
-        desk.note(id, epoch.number, cause + (layout.problem.map { "; " + $0.summary } ?? ""))
+        desk.note(
+            id, epoch.number, cause + ((layout.problem?.summary ?? layout.warning).map { "; " + $0 } ?? ""))
     }
 
     // MARK: - Membership

@@ -8,6 +8,8 @@ struct TaskLayout {
 
     let topicsHash: Int64
     private(set) var problem: StreamsStatus?
+    /// For operators. It names no topics.
+    private(set) var warning: String?
     /// Of the inputs and changelogs, including those that are still to be created.
     private(set) var partitionCounts: [String: Int32] = [:]
     /// Empty while there is a problem.
@@ -63,6 +65,9 @@ struct TaskLayout {
         // The Java client stalls on a task that lacks one of its inputs, so a kept size must not cause that.
         for subtopology in topology.subtopologies
         where Set(subtopology.inputs.map { partitionCounts[$0] }).count > 1 {
+            warning =
+                "The inputs of subtopology \(subtopology.id) differ in partition count, which stalls some tasks in Kafka Streams 4.3. "
+                + "Set max.task.idle.ms=-1, or use group.protocol=classic."
             let joined = Set(subtopology.copartitioned.joined())
             for topic in subtopology.repartitionSources where !joined.contains(topic.name) {
                 try Self.check(topic.name, has: derived[topic.name] ?? 0, image)

@@ -49,6 +49,7 @@ struct ClientListCommand: ParsableCommand {
             case .success((_, .unsupportedVersion)):
                 problems.append("broker \(broker) (run 'needletail cluster upgrade --finalize')")
             case .success((_, let code)): problems.append("broker \(broker) (\(code.name))")
+            case .failure(ClientError.unsupported): problems.append("broker \(broker) (upgrade it)")
             case .failure(let error): problems.append("broker \(broker) (\(error))")
             }
         }

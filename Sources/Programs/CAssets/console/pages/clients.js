@@ -35,7 +35,7 @@ export function clientsPage() {
       note: omissions,
       columns: [
         ["Client id", (row) => h("span.strong", null, name(row.clientId))],
-        ["Principal", (row) => withDetail(name(row.principal), row.host)],
+        ["Principal", (row) => withDetail(name(row.principal), row.host), "nowrap"],
         ["Software", (row) => withDetail(name(row.softwareName), row.softwareVersion && name(row.softwareVersion))],
         ["Connections", (row) => withDetail(count(row.connections), duration(row.connectedMs / 1000)), "number"],
         ["Sent", (row) => bytes(row.requestBytes), "number"],
