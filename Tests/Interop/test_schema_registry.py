@@ -102,6 +102,7 @@ def test_another_registry_keeps_working_and_its_schemas_are_used(new_cluster):
     cluster.create("t", config={"value.schema.validation": "payload"})
     write_as_another_registry(cluster, "t-value", 40, '{"type": "int"}')
     producer = Producer(cluster.client_config({"enable.idempotence": False}))
+    eventually(lambda: cluster.values("_schemas")[0], what="the commit of the acks=1 write")
     assert send(producer, "t", [framed(40, b"\2")]) == [None] and send(producer, "t", [framed(40)])[0]
 
     assert "would lose all schemas" in cluster.tool("topic", "delete", "_schemas", code=1)
