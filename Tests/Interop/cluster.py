@@ -34,7 +34,7 @@ def random_id() -> str:
     return base64.urlsafe_b64encode(b"\x10" + os.urandom(15)).decode().rstrip("=")
 
 
-def with_retries(call: Callable[[], T]) -> T:
+def with_retries(call: Callable[[], T], transient: str = "COORDINATOR") -> T:
     """Repeats a client call for up to a minute while its coordinator moves or loads, as an application must."""
     deadline = time.monotonic() + 60
     while True:
@@ -42,7 +42,7 @@ def with_retries(call: Callable[[], T]) -> T:
             return call()
         except KafkaException as exception:
             error = exception.args[0]
-            if not (error.retriable() or "COORDINATOR" in error.name()) or time.monotonic() > deadline:
+            if not (error.retriable() or transient in error.name()) or time.monotonic() > deadline:
                 raise
             time.sleep(0.05)
 
@@ -191,7 +191,7 @@ class Cluster(Ensemble):
         """Produces the values of each partition with acks=all."""
         errors: list[KafkaError | None] = []
         producer = Producer(self.client_config({"enable.idempotence": True, "batch.num.messages": 10}))
-        producer.list_topics(topic, timeout=10)
+        with_retries(lambda: producer.list_topics(topic, timeout=10), transient="_TRANSPORT")
         for partition, batch in values.items():
             for value in batch:
                 producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error))
