@@ -95,10 +95,12 @@ def test_one_fetch_returns_many_remote_partitions(start):
     cluster.create("t", [[1]] * 20, TIERED)
     cluster.write("t", {partition: numbered(5) for partition in range(20)})
     wait_evicted(cluster, "t")
-    cluster.stop()
-    cluster.start()
-    parts = fetch(cluster.servers[0], {("t", partition): 0 for partition in range(20)})
-    assert [bool(part["records"]) for part in parts] == [True] * 20
+    # A starting broker loads manifests too, so each round finds different ones in the cache.
+    for _ in range(10):
+        cluster.stop()
+        cluster.start()
+        parts = fetch(cluster.servers[0], {("t", partition): 0 for partition in range(20)})
+        assert [(error(part), bool(part["records"])) for part in parts] == [("NONE", True)] * 20
 
 
 def test_transactions_that_span_uploads_keep_their_outcome(start):

@@ -14,6 +14,7 @@ struct ConsumerFetches {
         let set = wait.set
         let bytesMax = wait.maxBytes - wait.forwarded.byteCount
         var found = FetchFound()
+        wait.remote.loadingBytes = 0
         // For `minBytes`, a partition that reaches its limit counts as that limit, although batches stay whole.
         var filledBytes = 0
         var unknownCount = 0

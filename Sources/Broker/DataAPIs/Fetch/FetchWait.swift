@@ -98,5 +98,4 @@ struct FetchFound {
     var recheckAt: Instant?
     /// Records are on their way from the bucket, so an empty response is not due.
     var awaitsRemote: Bool = false
-    var loadingBytes: Int = 0
 }

@@ -13,6 +13,8 @@ struct RemoteFetch {
     /// Until when it waits if it has nothing else to return.
     var deadline: Instant?
     var loading: Set<RemoteItem> = []
+    /// The records that it has wanted since it last read its partitions.
+    var loadingBytes: Int = 0
     /// The cache forgets a failure sooner than the request may wait.
     var failures: [Int: (offset: Offset, error: ObjectError)] = [:]
 }
@@ -37,9 +39,7 @@ struct RemoteFetches {
             if let failure = wait.remote.failures[slot], failure.offset == entry.fetchOffset {
                 throw .store(failure.error)
             }
-            guard let partition = entry.partition, let local = partition.reader,
-                let remote = try TieredReader(partition, local).remote(at: entry.fetchOffset, objects)
-            else { throw .local(.stale) }
+            let remote = try reader(of: entry, objects)
             let batches = try remote.batches(
                 from: entry.fetchOffset, maxBytes: maxBytes, minOneBatch: minOneBatch,
                 tellsAborted: wait.isolation == .readCommitted)
@@ -66,33 +66,65 @@ struct RemoteFetches {
         return !part.records.isEmpty
     }
 
+    private func reader(of entry: FetchSet.Entry, _ objects: RemoteObjects) throws(RemoteError)
+        -> RemoteReader
+    {
+        guard let partition = entry.partition, let local = partition.reader,
+            let remote = try TieredReader(partition, local).remote(at: entry.fetchOffset, objects)
+        else { throw .local(.stale) }
+        return remote
+    }
+
     /// - Returns: whether the request has waited long enough.
     private func load(_ items: [RemoteItem], _ slot: Int, for wait: FetchWait, _ found: inout FetchFound)
         -> Bool
     {
         let deadline = wait.remote.deadline ?? loop.now.adding(milliseconds: waitMs(of: wait))
         wait.remote.deadline = deadline
-        for item in items where !wait.remote.loading.contains(item) {
-            // Partitions that the response has no room for load on a later request.
-            if item.hasRecords, found.loadingBytes > wait.maxBytes { continue }
-            let isLoading = loop.remote.load(item) {
-                [weak wait, unowned loop, offset = wait.set[slot].fetchOffset] loaded in
-                guard let wait else { return }
-                if case .failure(let error) = loaded { wait.remote.failures[slot] = (offset, error) }
-                wait.remote.loading.remove(item)
-                if wait.remote.loading.isEmpty || loop.now >= deadline { wait.resume() }
-            }
-            if isLoading {
-                wait.remote.loading.insert(item)
-            } else {
-                found.recheckAt = Instant.earliest(
-                    found.recheckAt, loop.now.adding(milliseconds: RemoteIO.retryMs))
-            }
+        if !startLoads(of: items, slot, for: wait) {
+            found.recheckAt = Instant.earliest(
+                found.recheckAt, loop.now.adding(milliseconds: RemoteIO.retryMs))
         }
-        for item in items where item.hasRecords { found.loadingBytes += item.range.bytes.count }
         guard loop.now < deadline else { return true }
         (found.awaitsRemote, found.recheckAt) = (true, Instant.earliest(found.recheckAt, deadline))
         return false
+    }
+
+    /// - Returns: false if the cache or the rate limit refused an item.
+    private func startLoads(of items: [RemoteItem], _ slot: Int, for wait: FetchWait) -> Bool {
+        var isAdmitted = true
+        for item in items where !wait.remote.loading.contains(item) {
+            // Partitions that the response has no room for load on a later request.
+            if item.hasRecords, wait.remote.loadingBytes > wait.maxBytes { continue }
+            let isLoading = loop.remote.load(item) {
+                [weak wait, unowned loop, offset = wait.set[slot].fetchOffset] loaded in
+                guard let wait, !wait.isComplete else { return }
+                wait.remote.loading.remove(item)
+                if case .failure(let error) = loaded {
+                    wait.remote.failures[slot] = (offset, error)
+                } else if !item.hasRecords {
+                    RemoteFetches(loop: loop).continueLoading(slot, for: wait)
+                }
+                if wait.remote.loading.isEmpty || loop.now >= wait.remote.deadline ?? loop.now {
+                    wait.resume()
+                }
+            }
+            if isLoading { wait.remote.loading.insert(item) } else { isAdmitted = false }
+        }
+        for item in items where item.hasRecords { wait.remote.loadingBytes += item.range.bytes.count }
+        return isAdmitted
+    }
+
+    /// Follows an index to its records. Partitions need different numbers of round trips, so reading them all again
+    /// now would end the request with only the fastest. The next read handles errors and refusals.
+    private func continueLoading(_ slot: Int, for wait: FetchWait) {
+        guard wait.set.entries.indices.contains(slot), let entry = wait.set.entries[slot] else { return }
+        let objects = loop.remote.makeObjects()
+        _ = try? reader(of: entry, objects).batches(
+            from: entry.fetchOffset, maxBytes: 0, minOneBatch: false,
+            tellsAborted: wait.isolation == .readCommitted)
+        _ = startLoads(of: objects.wanted, slot, for: wait)
+        loop.remote.readAhead(for: objects)
     }
 
     private func waitMs(of wait: FetchWait) -> Int64 {
