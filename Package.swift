@@ -105,7 +105,7 @@ let modules: [Module] = [
     Module(layer: .machines, name: "AvroSchemas", uses: ["Vocabulary", "JSONValues", "SchemaModel"]),
     Module(layer: .machines, name: "JSONSchemas", optimization: .size, uses: ["Vocabulary", "SchemaModel", "CJansson", "CRegex"]),
     Module(layer: .machines, name: "Telemetry", optimization: .size, uses: ["Vocabulary", "JSONValues", "Messages", "Records", "Metadata", "Coordinators", "ProtobufSchemas"],
-         packages: ["HashTreeCollections"]),
+         packages: ["HashTreeCollections", "HeapModule"]),
 
     Module(layer: .client, name: "Client", optimization: .size, uses: ["Vocabulary", "Wire", "Messages", "Records", "ZooKeeper", "Cryptography", "Authentication"]),
 

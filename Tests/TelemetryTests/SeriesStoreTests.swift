@@ -47,6 +47,14 @@ struct SeriesStoreTests {
         #expect(counts == [20, 30])
     }
 
+    @Test mutating func `the one disconnected instance among many gives way`() {
+        store = SeriesStore(seriesMax: 5000)
+        for id in 0..<500 { push(id == 7 ? 2 : 1, from: source(id)) }
+        store.disconnect(source(7), at: start)
+        let dropped = push(3, from: source(500))
+        #expect(dropped == [.brokerLimit: 2])
+    }
+
     @Test mutating func `an instance belongs to its connection until that closes`() {
         let second = source(1, connection: "second")
         push(1, from: source(1))

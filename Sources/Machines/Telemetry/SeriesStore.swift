@@ -28,20 +28,13 @@ package struct SeriesStore: Sendable {
         let source: SeriesSource
         let series: [Series]
         let cost: Int
-        var expiry: Instant
         var isConnected: Bool = true
-
-        var evictionRank: (Int, ExactText) { (isConnected ? cost : .max, source.labels) }
-    }
-
-    private struct AddressShare {
-        var cost: Int = 0
-        var instances: Set<ExactText> = []
     }
 
     private struct PrincipalShare {
-        var cost: Int = 0
-        var addresses: [String: AddressShare] = [:]
+        var addressCosts: Ranking<String> = Ranking()
+        /// By address. The highest is evicted first.
+        var instances: [String: Ranking<ExactText>] = [:]
     }
 
     /// With these two, the limit on series also limits the instances and the size of a scrape.
@@ -54,7 +47,9 @@ package struct SeriesStore: Sendable {
     private var entries: [ExactText: Entry] = [:]
     private var shares: [ExactText: PrincipalShare] = [:]
     private var totalCost: Int = 0
-    private var nextSweep: Instant = Instant(nanoseconds: .min)
+    private var principalCosts: Ranking<ExactText> = Ranking()
+    /// Negated nanoseconds, so that the earliest is the highest.
+    private var expiries: Ranking<ExactText> = Ranking()
 
     package init(seriesMax: Int) { self.seriesMax = seriesMax }
 
@@ -86,29 +81,29 @@ package struct SeriesStore: Sendable {
             evicted += victim.series.count
             remove(labels: victim.source.labels)
         }
-        entries[source.labels] = Entry(
-            source: source, series: series, cost: cost, expiry: now.adding(milliseconds: lifetimeMs))
+        entries[source.labels] = Entry(source: source, series: series, cost: cost)
+        expire(source, by: now.adding(milliseconds: lifetimeMs))
         charge(cost, to: source)
         return evicted == 0 ? [:] : [.brokerLimit: evicted]
     }
 
     package mutating func disconnect(_ source: SeriesSource, at now: Instant) {
-        guard var entry = entries[source.labels], entry.source == source else { return }
-        (entry.isConnected, entry.expiry) = (
-            false, min(entry.expiry, now.adding(milliseconds: Self.lingerMs))
-        )
-        entries[source.labels] = entry
+        guard entries[source.labels]?.source == source else { return }
+        entries[source.labels]?.isConnected = false
+        shares[source.principal]?.instances[source.address]?[source.labels] = .max
+        expire(source, by: now.adding(milliseconds: Self.lingerMs))
     }
 
     package mutating func remove(_ source: SeriesSource) {
         if entries[source.labels]?.source == source { remove(labels: source.labels) }
     }
 
-    /// Scans the instances at most once a second.
     package mutating func expire(at now: Instant) {
-        guard now >= nextSweep else { return }
-        nextSweep = now.adding(milliseconds: 1000)
-        for entry in entries.values.filter({ $0.expiry <= now }) { remove(labels: entry.source.labels) }
+        while let first = expiries.highest, -first.score <= now.nanoseconds { remove(labels: first.key) }
+    }
+
+    private mutating func expire(_ source: SeriesSource, by time: Instant) {
+        expiries[source.labels] = max(expiries[source.labels] ?? .min, -Int(time.nanoseconds))
     }
 
     private static func cost(of series: [Series], from source: SeriesSource) -> Int {
@@ -119,44 +114,38 @@ package struct SeriesStore: Sendable {
     }
 
     private func victim(for source: SeriesSource, cost: Int) -> Entry? {
-        let principal = shares[source.principal] ?? PrincipalShare()
-        let address = principal.addresses[source.address] ?? AddressShare()
-        let largest = shares.max { ($0.value.cost, $0.key) < ($1.value.cost, $1.key) }?.value
-        if let largest, largest.cost > principal.cost + cost {
-            return largestAddress(of: largest).flatMap(victim)
+        if let largest = principalCosts.highest,
+            largest.score > (principalCosts[source.principal] ?? 0) + cost,
+            let other = shares[largest.key], let address = other.addressCosts.highest
+        {
+            return victim(of: other, at: address.key)
         }
-        if let other = largestAddress(of: principal), other.cost > address.cost + cost {
-            return victim(at: other)
+        guard let own = shares[source.principal] else { return nil }
+        if let largest = own.addressCosts.highest,
+            largest.score > (own.addressCosts[source.address] ?? 0) + cost
+        {
+            return victim(of: own, at: largest.key)
         }
-        return victim(at: address).flatMap { !$0.isConnected || $0.cost > cost ? $0 : nil }
+        return victim(of: own, at: source.address).flatMap { !$0.isConnected || $0.cost > cost ? $0 : nil }
     }
 
-    private func largestAddress(of principal: PrincipalShare) -> AddressShare? {
-        principal.addresses.max { ($0.value.cost, $0.key) < ($1.value.cost, $1.key) }?.value
-    }
-
-    /// Looks at a sample, because an address can have thousands of instances.
-    private func victim(at address: AddressShare) -> Entry? {
-        address.instances.prefix(32).compactMap { entries[$0] }.max { $0.evictionRank < $1.evictionRank }
+    private func victim(of principal: PrincipalShare, at address: String) -> Entry? {
+        principal.instances[address]?.highest.flatMap { entries[$0.key] }
     }
 
     private mutating func remove(labels: ExactText) {
+        expiries[labels] = nil
         if let entry = entries.removeValue(forKey: labels) { charge(-entry.cost, to: entry.source) }
     }
 
     /// - Parameter cost: negative for a removal.
     private mutating func charge(_ cost: Int, to source: SeriesSource) {
-        var principal = shares.removeValue(forKey: source.principal) ?? PrincipalShare()
-        var address = principal.addresses.removeValue(forKey: source.address) ?? AddressShare()
+        var share = shares.removeValue(forKey: source.principal) ?? PrincipalShare()
         totalCost += cost
-        principal.cost += cost
-        address.cost += cost
-        if cost > 0 {
-            address.instances.insert(source.labels)
-        } else {
-            address.instances.remove(source.labels)
-        }
-        if address.cost > 0 { principal.addresses[source.address] = address }
-        if principal.cost > 0 { shares[source.principal] = principal }
+        principalCosts.add(cost, to: source.principal)
+        share.addressCosts.add(cost, to: source.address)
+        share.instances[source.address, default: Ranking()][source.labels] = cost > 0 ? cost : nil
+        if share.addressCosts[source.address] == nil { share.instances[source.address] = nil }
+        if !share.instances.isEmpty { shares[source.principal] = share }
     }
 }
