@@ -23,8 +23,23 @@ extension GroupDescription {
         (groupId, errorCode, errorMessage) = (group, error.rawValue, message)
     }
 
+    /// Sends each group to its coordinator, if the sender may describe it.
+    @_optimize(none)
+    static func route<Request>(
+        _ request: Request, ids: WritableKeyPath<Request, [String]>,
+        groups: WritableKeyPath<Request.Response, [Self]>, with router: Router
+    ) -> Route<Request> {
+        var unique = request
+        unique[keyPath: ids] = request[keyPath: ids].uniqued { $0 }
+        let version = router.version
+        return Route(unique, items: ids, results: groups, .toCoordinator) {
+            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
+        }
+        .afterMerge { $0[keyPath: groups] = limited($0[keyPath: groups], version: version) }
+    }
+
     /// Applies the size limit to the merged parts of a response.
-    static func limited(_ groups: [Self], version: Int16) -> [Self] {
+    private static func limited(_ groups: [Self], version: Int16) -> [Self] {
         var budget = DescriptionBudget()
         return groups.map {
             budget.isSpent

@@ -21,13 +21,7 @@ package final class ConsumerGroupDescribeHandler: APIHandler {
     package static func route(_ request: ConsumerGroupDescribeRequest, with router: Router) -> Route<
         ConsumerGroupDescribeRequest
     > {
-        var request = request
-        request.groupIds = request.groupIds.uniqued { $0 }
-        let version = router.version
-        return Route(request, items: \.groupIds, results: \.groups, .toCoordinator) {
-            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
-        }
-        .afterMerge { $0.groups = Described.limited($0.groups, version: version) }
+        Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
     @_optimize(none)

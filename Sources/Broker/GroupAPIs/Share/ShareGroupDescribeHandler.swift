@@ -24,11 +24,7 @@ package final class ShareGroupDescribeHandler: APIHandler {
     package static func route(_ request: ShareGroupDescribeRequest, with router: Router) -> Route<
         ShareGroupDescribeRequest
     > {
-        var request = request
-        request.groupIds = request.groupIds.uniqued { $0 }
-        return Route(request, items: \.groupIds, results: \.groups, .toCoordinator) {
-            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
-        }
+        Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
     @_optimize(none)
@@ -38,53 +34,23 @@ package final class ShareGroupDescribeHandler: APIHandler {
         -> ShareGroupDescribeResponse
     {
         var response = ShareGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { failure(of: $0, error) }
+        response.groups = request.groupIds.uniqued { $0 }.map { Described(of: $0, error) }
         return response
     }
 
     @_optimize(none)
     package func handle(_ request: ShareGroupDescribeRequest, _ reply: Reply<ShareGroupDescribeResponse>) {
         guard shares.isEnabled else { return reply.fail(.unsupportedVersion) }
-        let permissions = groups.permissions(for: reply.context)
-        var dependencies: [ShardState] = []
-        var budget = DescriptionBudget()
+        let found = Described.collect(
+            request.groupIds, from: groups, for: reply.context,
+            includesOperations: request.includeAuthorizedOperations
+        ) { $0.shares.describe($1, $0.image) }
         var response = ShareGroupDescribeResponse()
-        response.groups = request.groupIds.uniqued { $0 }.map { group in
-            if group.isEmpty { return Self.failure(of: group, .invalidGroupId) }
-            if budget.isSpent { return Self.failure(of: group, DescriptionBudget.error) }
-            switch groups.runtime.shard(for: group, writes: false) {
-            case .failure(let error): return Self.failure(of: group, error)
-            case .success(let shard):
-                dependencies.append(shard.state(of: group))
-                let described = shard.machine.shares.describe(group, shard.machine.image)
-                return budget.charge(Self.authorized(described, request, permissions), version: reply.version)
-            }
-        }
-        groups.runtime.respond(reply, response, after: dependencies)
+        response.groups = found.groups
+        groups.runtime.respond(reply, response, after: found.dependencies)
     }
+}
 
-    @_optimize(none)
-    private static func authorized(
-        _ group: Described, _ request: ShareGroupDescribeRequest, _ permissions: Permissions
-    )
-        -> Described
-    {
-        let names = Set(group.members.flatMap { $0.subscribedTopicNames.map(\.exact) })
-        if let error = permissions.denial(ofAny: names.sorted().map { Access(.describe, .topic($0)) }) {
-            var result = failure(of: group.groupId, error)
-            result.errorMessage = "The group consumes topics that this principal may not describe."
-            return result
-        }
-        var group = group
-        if request.includeAuthorizedOperations, group.errorCode == 0 {
-            group.authorizedOperations = permissions.operations(on: .group(group.groupId.exact))
-        }
-        return group
-    }
-
-    private static func failure(of group: String, _ error: ErrorCode) -> Described {
-        var result = Described()
-        (result.groupId, result.errorCode) = (group, error.rawValue)
-        return result
-    }
+extension ShareGroupDescribeResponse.DescribedGroup: GroupDescription {
+    var topicNames: [String] { members.flatMap(\.subscribedTopicNames) }
 }

@@ -22,13 +22,7 @@ package final class StreamsGroupDescribeHandler: APIHandler {
 
     @_optimize(none)
     package static func route(_ request: Request, with router: Router) -> Route<Request> {
-        var request = request
-        request.groupIds = request.groupIds.uniqued { $0 }
-        let version = router.version
-        return Route(request, items: \.groupIds, results: \.groups, .toCoordinator) {
-            router.denial(of: Access(.describe, group: $0)) ?? router.coordinator(.group, of: $0)
-        }
-        .afterMerge { $0.groups = Described.limited($0.groups, version: version) }
+        Described.route(request, ids: \.groupIds, groups: \.groups, with: router)
     }
 
     @_optimize(none)
