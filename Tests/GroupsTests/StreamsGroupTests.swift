@@ -259,6 +259,18 @@ struct StreamsGroupTests {
         #expect(before[0].active.count == 2 && run(["q", "p"]) == before.reversed())
     }
 
+    @Test(arguments: [(4, 4), (3, 0)])
+    func `former tasks are remembered only within the limit of the shard`(room: Int, remembered: Int) {
+        let (desk, others) = (fixture.shard.desk, DepartedProcesses.shardTasksMax - room)
+        desk.departedTaskCount = others
+        let client = StreamsClient("a", process: "p", fixture)
+        converge([client])
+        client.leave()
+        #expect(desk.departedTaskCount == others + remembered)
+        converge([StreamsClient("b", process: "p", fixture)])
+        #expect(desk.departedTaskCount == others)
+    }
+
     @Test func `the first assignment waits for the initial delay`() {
         fixture.shard.configure(GroupSettings())
         let (a, b) = (StreamsClient("a", fixture), StreamsClient("b", fixture))

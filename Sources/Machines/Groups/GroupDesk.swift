@@ -54,6 +54,8 @@ final class GroupDesk {
     var metadataBytes = 0
     /// Topologies outlive their members, so they have a limit of their own and cannot keep other groups from joining.
     var topologyBytes: Int = 0
+    /// See `DepartedProcesses`.
+    var departedTaskCount: Int = 0
     /// Members of groups that the broker assigns.
     var consumerCount = 0
     private var chance: SeededGenerator

@@ -21,7 +21,7 @@ final class StreamsGroup: Group {
     private var cachedEndpoints:
         (directory: [StreamsGroupHeartbeatResponse.EndpointToPartitions], epoch: Int32) = ([], 0)
     private var creation: InternalTopicCreation = InternalTopicCreation()
-    private var departed: DepartedProcesses = DepartedProcesses()
+    private let departed: DepartedProcesses
     private var assignsNotBefore: Instant?
     /// Holds until the group is empty.
     private var shutdown: StreamsStatus?
@@ -29,6 +29,7 @@ final class StreamsGroup: Group {
 
     init(_ id: String, _ desk: GroupDesk) {
         (self.id, self.desk, members, emptySince) = (id, desk, StreamsMembers(desk), desk.now.timestamp)
+        departed = DepartedProcesses(desk)
         desk.metadataBytes += id.utf8.count + GroupDesk.groupBytes
         desk.topologyBytes += topology.byteCount
     }
