@@ -78,8 +78,9 @@ def print_row(workers: int, per_fetch: int, samples: list[list[Sample]]) -> None
 
 
 def backlog(options: argparse.Namespace, directory: Path) -> None:
-    programs = {"Needletail": options.needletail} | ({"Kafka": options.kafka} if options.kafka else {})
-    names = list(programs) + (["ratio"] if options.kafka else [])
+    others = {"Kafka": options.kafka, "baseline": options.baseline}
+    programs = {"Needletail": options.needletail} | {name: path for name, path in others.items() if path}
+    names = list(programs) + (["ratio"] if len(programs) == 2 else [])
     columns = [f"{name}{unit * (name != 'ratio')}" for unit in (" tasks/s", " CPU µs/task") for name in names]
     print("| workers | per fetch | " + " | ".join(columns) + " |\n" + "| ---: " * (2 + len(columns)) + "|")
     with ExitStack() as stack:
@@ -168,6 +169,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--needletail", type=Path, default=Path(".build-release/release/needletail"))
     parser.add_argument("--kafka", type=Path, help="the directory of a distribution of Kafka 4.2 or later")
+    parser.add_argument("--baseline", type=Path, help="another needletail binary, to compare the backlog with")
     parser.add_argument("--brokers", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=4, help="the measured time of one run")
