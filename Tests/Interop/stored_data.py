@@ -24,6 +24,7 @@ from broker import eventually
 from cluster import Cluster, logged, write_snapshot
 from coordination import client
 from secured import AUTHORIZER
+from share_wire import call, error
 from share_workers import drain, now_ms, poll, produce, settle, share_consumer
 from split_cluster import set_roles
 
@@ -32,6 +33,7 @@ ARCHIVES = Path(__file__).with_name("StoredData")
 RECORDED_PORTS = range(11900, 11912)
 # The archives age, so nothing that the test expects may expire.
 NO_EXPIRY = {"log.retention.ms": -1, "offsets.retention.minutes": 2**31 - 1}
+NO_EXPIRY |= {"group.streams.session.timeout.ms": 600_000, "group.streams.max.session.timeout.ms": 600_000}
 WITH_ACLS = {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
 CLOSING_LOGS = {"log.idle.close.min.replicas": 0, "log.flush.offset.checkpoint.interval.ms": 200}
 TIMESTAMP = 1_700_000_000_000
@@ -239,6 +241,42 @@ def write_schemas(client: registry.Registry) -> None:
     client.call("DELETE", "subjects/deleted")
 
 
+def call_coordinator(cluster: Cluster, api: str, **fields: Any) -> dict[str, Any]:
+    """Tries every broker until one succeeds."""
+
+    def attempt() -> dict[str, Any] | None:
+        responses = (call(server, api, 0, **fields) for server in cluster.servers)
+        results = (response.get("groups", [response])[0] for response in responses)
+        return next((found for found in results if error(found) == "NONE"), None)
+
+    return dict(eventually(attempt, timeout=30, what=api))
+
+
+def streams_group_of(cluster: Cluster) -> dict[str, Any]:
+    group = call_coordinator(cluster, "StreamsGroupDescribe", groupIds=["application"])
+    return {name: group[name] for name in ("groupState", "groupEpoch", "assignmentEpoch", "topology", "members")}
+
+
+def write_streams_group(cluster: Cluster) -> None:
+    """One member is revoking tasks, and the other waits for them."""
+    delays = ["streams.initial.rebalance.delay.ms=0", "streams.assignment.interval.ms=0"]
+    cluster.tool("config", "set", "--group", "application", "streams.num.standby.replicas=1", *delays)
+    part = {"subtopologyId": "0", "sourceTopics": ["records"], "stateChangelogTopics": [{"name": "_changelog"}]}
+
+    def heartbeat(member: str, **fields: Any) -> dict[str, Any]:
+        return call_coordinator(cluster, "StreamsGroupHeartbeat", groupId="application", memberId=member, **fields)
+
+    def join(member: str) -> dict[str, Any]:
+        fields: dict[str, Any] = {"activeTasks": [], "standbyTasks": [], "warmupTasks": []}
+        fields |= {"processId": member, "userEndpoint": {"host": member, "port": 8080}, "rebalanceTimeoutMs": 600_000}
+        return heartbeat(member, topology={"subtopologies": [part]}, **fields)
+
+    eventually(lambda: join("one")["activeTasks"], timeout=30, what="the tasks")
+    epoch = join("one")["memberEpoch"]
+    join("two")
+    heartbeat("one", memberEpoch=epoch)
+
+
 def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     """Fills the cluster, and returns the manifest."""
     configs = {"records": {"max.message.bytes": "500000"}, "trimmed": {}}
@@ -292,6 +330,8 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
     tasks = write_queue(cluster) if level >= 6 else {}
     if level >= 10:
         cluster.create("validated", config=VALIDATED)
+    if level >= 11:
+        write_streams_group(cluster)
     cluster.wait_in_sync()
     return {
         "brokers": len(cluster.servers),
@@ -301,6 +341,7 @@ def populate(cluster: Cluster, basic: bool, level: int) -> dict[str, Any]:
         "records": {topic: records_of(cluster, topic) for topic in configs if topic not in tables},
         "tables": tables,
         "tasks": tasks,
+        "streams": streams_group_of(cluster) if level >= 11 else None,
         "offsets": {} if basic else {"readers": 7, "in-transaction": 2},
         "znodes": znodes_of(cluster.hosts),
         "security": security_of(cluster) if has_security else None,

@@ -24,6 +24,7 @@ from stored_data import (
     records_of,
     schemas_of,
     security_of,
+    streams_group_of,
     table_of,
     use_bucket,
     znodes_of,
@@ -61,11 +62,13 @@ def check(cluster, manifest):
         assert schemas_of(cluster) == manifest["schemas"] != []
     if manifest.get("security"):
         assert security_of(cluster) == manifest["security"]
+    if manifest.get("streams"):
+        assert streams_group_of(cluster) == manifest["streams"]
 
 
 def test_every_released_format_is_stored():
     released = {"f3186a8", "719c83e", "f61c61a", "02d5bda", "f3b3b36", "27ef2a5", "672b494", "75c20c1", "level7"}
-    released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61"}
+    released |= {"07621c0", "2a81d94", "f99db34", "5ad7f61", "level11"}
     assert {archive.name.split("-")[0] for archive in STORED} >= released
 
 
