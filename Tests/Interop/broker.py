@@ -68,7 +68,7 @@ class Process:
         return self.start()
 
     def pause(self) -> None:
-        self.process.send_signal(signal.SIGSTOP)
+        suspend(self.process)
 
     def resume(self) -> None:
         self.process.send_signal(signal.SIGCONT)
@@ -200,6 +200,17 @@ def needletail(*arguments: str, stdin: bytes | str | None = None, timeout: float
     done.stdout = done.stdout.decode(errors="surrogateescape")
     done.stderr = done.stderr.decode(errors="surrogateescape")
     return done
+
+
+def suspend(process: subprocess.Popen) -> None:
+    """Waits for SIGSTOP to take effect. Other threads keep running until the one that receives it gets a CPU."""
+    def has_stopped() -> bool:
+        # The kernel reports the stop once every thread has stopped.
+        flags = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT
+        return process.poll() is not None or os.waitid(os.P_PID, process.pid, flags) is not None
+
+    process.send_signal(signal.SIGSTOP)
+    eventually(has_stopped, 30, 0.001, "the process to stop")
 
 
 def eventually(condition, timeout: float = 10.0, every: float = 0.05, what: str = "condition"):

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from broker import binary, eventually, needletail
+from broker import binary, eventually, needletail, suspend
 
 
 def run(*arguments: object, code: int = 0, stdin: bytes | str | None = None) -> subprocess.CompletedProcess[str]:
@@ -61,7 +61,7 @@ class Follower:
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        self.process.send_signal(signal.SIGSTOP)
+        suspend(self.process)
         yield
         self.process.send_signal(signal.SIGCONT)
 

@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager
 import pytest
 from confluent_kafka import Producer
 
-from broker import binary, eventually, needletail
+from broker import binary, eventually, needletail, suspend
 from cluster import Cluster
 from ensemble import is_reference
 from share_workers import DELIVER_AT, drain, now_ms, produce, share_consumer
@@ -128,7 +128,7 @@ def test_the_first_tasks_of_a_re_created_topic_are_not_skipped(queue, has_settin
     queue.put(b"old")
     with queue.worker("--", *ECHO) as worker:
         assert worker.stdout.readline() == "old\n"
-        os.kill(worker.pid, signal.SIGSTOP)
+        suspend(worker)
         queue.cluster.tool("topic", "delete", queue.name)
         queue.cluster.create(queue.name)
         queue.put(b"new")
@@ -240,7 +240,7 @@ def test_a_worker_that_lost_its_lock_does_not_acknowledge_the_next_holders_task(
     queue.put(b"a")
     with queue.worker("-c", 1, "--", *waiting_for(tmp_path / "go")) as worker:
         assert worker.stdout.readline() == "a\n"
-        os.kill(worker.pid, signal.SIGSTOP)
+        suspend(worker)
         queue.work(1, "false")
         os.kill(worker.pid, signal.SIGCONT)
         assert any("the lock was lost" in line for line in worker.stderr)
