@@ -8,7 +8,8 @@ from urllib.parse import quote
 
 from playwright.sync_api import Browser, ConsoleMessage, Locator, expect, sync_playwright
 
-CHROMIUM = "/usr/bin/chromium"
+# The full browser builds its toolbar for every context, also when it is headless.
+CHROMIUM = "/usr/bin/chromium-headless-shell"
 # Generous, because the browser shares two cores with the brokers.
 TIMEOUT_SECONDS = 30
 FLAGS = ["--disable-background-networking", "--disable-component-update", "--no-proxy-server", "--disable-gpu"]

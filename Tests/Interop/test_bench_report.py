@@ -2,16 +2,16 @@
 
 import json
 import math
-import shutil
 import statistics
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Page, sync_playwright
+from playwright.sync_api import Browser, Page
 
 from broker import Broker, free_port, needletail
+from browser import chromium
 from ensemble import Ensemble
 
 MARKUP = '</script><!-- data --><img src="http://127.0.0.1:1/x"><b>&amp; \u2028é'
@@ -48,8 +48,8 @@ def save(path: Path, result: object) -> Path:
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=shutil.which("chromium") or "/usr/bin/chromium")
+    with chromium() as browser:
+        yield browser
 
 
 @pytest.fixture
