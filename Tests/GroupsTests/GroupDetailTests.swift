@@ -38,8 +38,11 @@ struct GroupDetailTests {
     @Test func `a pattern that matches only hidden topics causes no rebalance`() {
         let fixture = Fixture { $0.consumer.authorizesPatterns = true }
         fixture.makeTopic("t", TopicID(high: 1, low: 1), 2)
-        heartbeat(fixture, "a", epoch: 0, viewer: TopicViewer(principal: "p", address: "h") { _, _ in false })
+        let viewer = TopicViewer(principal: "p", address: "h") { _, _ in false }
+        heartbeat(fixture, "a", epoch: 0, viewer: viewer)
         fixture.sleep(ms: 3000)
+        fixture.makeTopic("other", TopicID(high: 1, low: 2), 1)
+        #expect(heartbeat(fixture, "a", epoch: 1, viewer: viewer).memberEpoch == 1)
         #expect(fixture.shard.describeConsumers("g").groupEpoch == 1)
     }
 

@@ -209,11 +209,21 @@ final class ConsumerGroup {
         return members.contains { before[$0.key] != matches(of: $0.value) ?? [] }
     }
 
+    /// The matches of all patterns, without those that no subscriber may describe.
+    private var matchedTopics: [ExactText] {
+        guard desk.settings.consumer.authorizesPatterns, hasPatterns else { return patternCounts.keys.flatMap { patterns[$0] ?? [] } }
+        var seen: Set<PatternView> = []
+        return members.values.flatMap { member -> [ExactText] in
+            if let view = PatternView(of: member), visibleTopics[view] != nil, !seen.insert(view).inserted { return [] }
+            return matches(of: member) ?? []
+        }
+    }
+
     /// - Returns: whether topics that members read have come, gone or grown since the last look.
     func lookAtTopics(in image: ClusterImage, again: Bool) -> Bool {
         guard again || lookedAt != image.lastOffset else { return false }
         lookedAt = image.lastOffset
-        let hash = image.hash(ofTopics: Set(nameCounts.keys).union(patternCounts.keys.flatMap { patterns[$0] ?? [] }))
+        let hash = image.hash(ofTopics: Set(nameCounts.keys).union(matchedTopics))
         defer { topicsHash = hash }
         return topicsHash != hash
     }
