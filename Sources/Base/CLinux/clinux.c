@@ -309,8 +309,12 @@ int64_t nt_cached_pages(int fd, int64_t position, int64_t count) {
     return failed < 0 ? -1 : (int64_t)answer.cached;
 }
 
-int nt_drop_cache(int fd) {
-    int failed = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+int nt_await_write_back(int fd) {
+    return sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+}
+
+int nt_drop_cache(int fd, int64_t position, int64_t count) {
+    int failed = posix_fadvise(fd, position, count, POSIX_FADV_DONTNEED);
     if (failed) errno = failed;
     return failed ? -1 : 0;
 }

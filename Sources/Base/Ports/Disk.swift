@@ -55,6 +55,11 @@ package protocol Disk: AnyObject, Sendable {
     func syncAll() throws(DiskError)
     /// Whether `syncAll` reports write-back errors. If not, targets must be synced one by one.
     var isSyncAllReliable: Bool { get }
+    /// Waits for the write-back of the file, or with nil of all files, and forgets its errors, which an earlier process may have
+    /// left. Only for recovery, which must then write again whatever it does not know to be durable.
+    func discardWriteErrors(of file: FileID?)
+    /// Evicts the clean pages that overlap the range, so that the next read shows what the disk has.
+    func dropCache(_ file: FileID, in range: Range<Int64>)
     func space() throws(DiskError) -> DiskSpace
     /// A number that survives rename, reboot and chown, and differs for a copy of the file. Nil: unknown, or no such file.
     func fileIdentity(_ path: String) -> UInt64?
@@ -70,6 +75,8 @@ extension Disk {
     package func fileIdentity(_ path: String) -> UInt64? { nil }
     package func fingerprint(ofDirectory directory: String) -> UInt64? { nil }
     package func releaseDescriptor(of file: FileID) {}
+    package func discardWriteErrors(of file: FileID?) {}
+    package func dropCache(_ file: FileID, in range: Range<Int64>) {}
     package func restrictAccess(_ directory: String) {}
 }
 
@@ -139,6 +146,9 @@ package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
 
     /// Space or file descriptors ran out. Nothing that was written before is in doubt.
     package var isResourceShortage: Bool { reason == .noSpace || reason == .tooManyOpenFiles }
+
+    /// One file cannot be read, as with a bad sector. Nothing that was written elsewhere is in doubt.
+    package var isReadError: Bool { if case .io = reason { operation == "read" } else { false } }
 
     package var description: String {
         let cause: String =

@@ -125,6 +125,7 @@ package final class SimulatedNode {
             for index in loops.indices { wakeSoon(index) }
         } catch {
             failed("\(error)")
+            for disk in disks { disk.crash() }
             network.processDied(host)
             world.note(place, "cannot start:", text: "\(error)")
         }

@@ -13,6 +13,8 @@ struct DiskFaults {
         var after: Int
         /// So many fail.
         var times: Int
+        /// Only operations on such paths count.
+        var suffix = ""
     }
     var planned: [DiskOperation: Planned] = [:]
     /// The next write lands so many bytes, then throws.
@@ -20,11 +22,13 @@ struct DiskFaults {
     /// So many operations still pass; then none does until the machine has been started again.
     var operationsLeft: Int?
     var hasStopped = false
+    /// After a failed write-back, as on a real log directory, no fsync of this process succeeds.
+    var hasFailedWriteBack = false
     /// Bytes that can still be written before the disk is full.
     var spaceLeft: Int64?
 
-    mutating func take(_ operation: DiskOperation) -> DiskError.Reason? {
-        guard var fault = planned[operation] else { return nil }
+    mutating func take(_ operation: DiskOperation, _ path: String) -> DiskError.Reason? {
+        guard var fault = planned[operation], path.hasSuffix(fault.suffix) else { return nil }
         if fault.after > 0 {
             fault.after -= 1
             planned[operation] = fault

@@ -26,9 +26,9 @@ extension SimulatedDisk {
 
     /// Lets the next `times` operations of a kind fail, once `after` more of it have passed.
     package func fail(
-        _ operation: DiskOperation, with reason: DiskError.Reason, after: Int = 0, times: Int = 1
+        _ operation: DiskOperation, with reason: DiskError.Reason, after: Int = 0, times: Int = 1, pathSuffix: String = ""
     ) {
-        peek { $0.faults.planned[operation] = .init(error: reason, after: after, times: times) }
+        peek { $0.faults.planned[operation] = .init(error: reason, after: after, times: times, suffix: pathSuffix) }
     }
 
     /// After so many more operations of any kind none does anything: what a crash at each of them would leave. Until `crash`.
@@ -51,12 +51,21 @@ extension SimulatedDisk {
     }
 
     /// Faults that were asked for and have not come will not.
-    package func clearFaults() { peek { $0.faults = DiskFaults() } }
+    package func clearFaults() { peek { $0.faults = DiskFaults(hasFailedWriteBack: $0.faults.hasFailedWriteBack) } }
+
+    /// Reads of this file fail with EIO, also after a crash, but not those of a later file with its name.
+    package func makeUnreadable(_ path: String) {
+        peek { state in if let inode = state.names.inode(of: path) { state.files[inode]!.isUnreadable = true } }
+    }
+
+    package func makeAllReadable() { peek { state in for inode in state.files.keys { state.files[inode]!.isUnreadable = false } } }
 
     /// The disk is that large from now on, whatever is on it. Unlike `limitSpace` this outlives a crash, and removing files
     /// gives room.
     package func setCapacity(_ bytes: Int64) { peek { $0.total = bytes } }
     package var usedBytes: Int64 { peek { $0.used } }
+    /// The part of `usedBytes` that lies after the ends of the files.
+    package var reservedBytes: Int64 { peek { $0.files.values.reduce($0.used) { $0 - Int64($1.bytes.count) } } }
 
     /// Flips bits on the medium.
     package func corrupt(_ path: String, at position: Int, mask: UInt8 = 0x01) {

@@ -23,7 +23,7 @@ extension SimulatedDisk.State {
         if case .file(let inode) = new { files[inode]!.links += 1 }
         guard case .file(let inode) = old else { return }
         files[inode]!.links -= 1
-        if files[inode]!.links == 0 { used -= Int64(files.removeValue(forKey: inode)!.bytes.count) }
+        if files[inode]!.links == 0 { used -= files.removeValue(forKey: inode)!.allocatedBytes }
     }
 
     /// - Returns: its inode.
@@ -37,9 +37,9 @@ extension SimulatedDisk.State {
 
     /// Changes a file's bytes.
     mutating func change(_ inode: Int, _ change: (inout SimulatedFile) -> Void) {
-        let before = files[inode]!.bytes.count
+        let before = files[inode]!.allocatedBytes
         change(&files[inode]!)
-        used += Int64(files[inode]!.bytes.count - before)
+        used += files[inode]!.allocatedBytes - before
     }
 
     /// Takes a name away, and the ids under which its file is open.
@@ -123,6 +123,6 @@ extension SimulatedDisk.State {
         unsynced = [:]
         files = files.filter { $0.value.links > 0 }
         for inode in files.keys.sorted() { files[inode]!.losePower(using: &generator) }
-        used = files.values.reduce(0) { $0 + Int64($1.bytes.count) }
+        used = files.values.reduce(0) { $0 + $1.allocatedBytes }
     }
 }

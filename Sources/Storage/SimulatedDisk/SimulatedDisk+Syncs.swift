@@ -40,7 +40,7 @@ extension SimulatedDisk {
             switch pending.scope {
             case .nothing: return
             case .file(let inode, let layer):
-                try state.begin(.sync, pending.path)
+                try state.beginWriteBack(of: [inode], pending.path)
                 state.files[inode]?.endSync(layer)  // Removed meanwhile: as with an id that is forgotten.
             case .directory(let directory, let changes, let number):
                 try state.begin(.sync, directory)

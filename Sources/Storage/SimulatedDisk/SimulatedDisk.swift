@@ -42,7 +42,7 @@ package final class SimulatedDisk: Disk {
         /// Counts syncs of directories by their begin; per directory, the latest that ended.
         var directorySyncs = 0
         var directorySynced: [String: Int] = [:]
-        /// All files' bytes.
+        /// All files' bytes and reserved blocks.
         var used: Int64 = 0
     }
     struct OpenFile: Sendable {
@@ -86,7 +86,9 @@ extension SimulatedDisk {
                 throw DiskError(.notFound, "mkdir", path)
             }
             guard state.names.inode(of: path) == nil else { throw DiskError(.exists, "mkdir", path) }
-            if !state.names.isDirectory(path) { state.setName(path, .directory) }
+            if state.names.isDirectory(path) { return }
+            try state.requireSpace("mkdir", path)
+            state.setName(path, .directory)
         }
     }
 
@@ -105,6 +107,7 @@ extension SimulatedDisk {
             guard state.names.isDirectory(parent(of: newPath)) else {
                 throw DiskError(.notFound, "rename", newPath)
             }
+            if state.names[path] != nil { try state.requireSpace("rename", path) }
             switch state.names[path] {
             case nil: throw DiskError(.notFound, "rename", path)
             case _ where path == newPath: break
@@ -142,6 +145,7 @@ extension SimulatedDisk {
                 guard state.names.isDirectory(parent(of: path)) else {
                     throw DiskError(.notFound, "open", path)
                 }
+                try state.requireSpace("open", path)
                 inode = state.makeFile(path)
             }
             let id = state.nextID
@@ -234,24 +238,31 @@ extension SimulatedDisk {
         try with { state throws(DiskError) in
             let inode = try state.inode(file, "truncate")
             try state.begin(.truncate, state.open[file.value]!.path)
-            state.files[inode]!.reservedSize = 0
+            state.change(inode) { $0.reservedSize = 0 }
             if state.files[inode]!.bytes.count != Int(size) { state.change(inode) { $0.truncate(to: Int(size)) } }
         }
     }
 
-    /// The blocks count as used only when they are written.
     package func reserve(_ file: FileID, upTo size: Int64) -> Bool {
         peek { state in
-            guard let inode = state.open[file.value]?.inode, state.faults.spaceLeft == nil, state.used + size <= state.total else { return false }
-            state.files[inode]!.reservedSize = max(size, state.files[inode]!.reservedSize)
+            guard let inode = state.open[file.value]?.inode, state.faults.spaceLeft == nil, size - state.files[inode]!.allocatedBytes <= state.total - state.used
+            else { return false }
+            state.change(inode) { $0.reservedSize = max(size, $0.reservedSize) }
             return true
+        }
+    }
+
+    package func dropCache(_ file: FileID, in range: Range<Int64>) {
+        peek { state in
+            guard let inode = state.open[file.value]?.inode else { return }
+            state.files[inode]!.dropCache(in: Int(range.lowerBound)..<Int(range.upperBound))
         }
     }
 
     package func syncAll() throws(DiskError) {
         guard isSyncAllReliable else { return }
         try with { state throws(DiskError) in
-            try state.begin(.sync, "")
+            try state.beginWriteBack(of: Array(state.files.keys), "")
             for inode in state.files.keys { state.files[inode]!.sync() }
             for directory in state.unsynced.keys where state.names.isDirectory(directory) {
                 state.syncNames(of: directory)
@@ -265,7 +276,7 @@ extension SimulatedDisk {
             case .file(let file):
                 // Removed while its sync was on the way: nothing is left that could be lost.
                 guard let open = state.open[file.value] else { return }
-                try state.begin(.sync, open.path)
+                try state.beginWriteBack(of: [open.inode], open.path)
                 state.files[open.inode]!.sync()
             case .directory(let directory):
                 try state.begin(.sync, directory)

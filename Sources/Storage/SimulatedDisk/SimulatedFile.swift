@@ -29,6 +29,13 @@ struct SimulatedFile {
     /// The first layer's number; layers are counted from the file's beginning.
     private var firstLayer = 0
 
+    /// What the medium has of the pages whose write-back failed. As in Linux, they stay readable and count as clean.
+    private var failedPages: [Int: [UInt8]] = [:]
+    /// Reads fail, as with a bad sector.
+    var isUnreadable = false
+
+    /// With the reserved blocks.
+    var allocatedBytes: Int64 { max(Int64(bytes.count), reservedSize) }
     private var durableSize: Int { layers[0].size }
     var isDirty: Bool { durableSize != bytes.count || layers.contains { !$0.pages.isEmpty } }
 
@@ -75,13 +82,26 @@ struct SimulatedFile {
 
     mutating func sync() { endSync(beginSync()) }
 
+    /// The dirty pages become clean without reaching the medium.
+    mutating func failWriteBack() {
+        for layer in layers { failedPages.merge(layer.pages) { older, _ in older } }
+        sync()
+    }
+
+    mutating func dropCache(in range: Range<Int> = 0..<Int.max) {
+        for (page, old) in failedPages where range.overlaps(page * Self.pageSize..<(page + 1) * Self.pageSize) {
+            restore(page, to: old, keeping: 0)
+            failedPages[page] = nil
+        }
+    }
+
     /// A bit rots on the medium itself: no sync brings it back.
     mutating func corrupt(at position: Int, mask: UInt8) { bytes[position] ^= mask }
 
     /// What is left when the power fails: the durable bytes, and of the pages changed since either a prefix or any
     /// of them, one of them possibly torn at a sector's border.
     mutating func losePower(using generator: inout some RandomNumberGenerator) {
-        reservedSize = 0
+        dropCache()
         guard isDirty else { return }
         let current = bytes
         let dirty = Set(layers.flatMap(\.pages.keys)).sorted()
@@ -106,13 +126,12 @@ struct SimulatedFile {
             if page == torn {
                 sectorsKept = Int.random(in: 0...(Self.pageSize / Self.sectorSize), using: &generator)
             }
-            restore(page, keeping: sectorsKept * Self.sectorSize)
+            restore(page, to: layers.lazy.compactMap { $0.pages[page] }.first!, keeping: sectorsKept * Self.sectorSize)
         }
         sync()
     }
 
-    private mutating func restore(_ page: Int, keeping kept: Int) {
-        let old = layers.lazy.compactMap { $0.pages[page] }.first!
+    private mutating func restore(_ page: Int, to old: [UInt8], keeping kept: Int) {
         let start = page * Self.pageSize
         for index in kept..<Self.pageSize where start + index < bytes.count {
             bytes[start + index] = index < old.count ? old[index] : 0
@@ -127,7 +146,7 @@ struct SimulatedFile {
             guard layers[last].pages[page] == nil else { continue }
             let start = page * Self.pageSize
             let end = min(start + Self.pageSize, bytes.count, layers[last].size)
-            layers[last].pages[page] = start < end ? Array(bytes[start..<end]) : []
+            layers[last].pages[page] = failedPages.removeValue(forKey: page) ?? (start < end ? Array(bytes[start..<end]) : [])
         }
     }
 }

@@ -96,7 +96,9 @@ int64_t nt_cached_pages(int fd, int64_t position, int64_t count);
 /// than cachestat, but it sees through overlayfs.
 int nt_is_mapped_resident(int fd, int64_t position, int64_t count);
 /// Drops clean pages of the whole file from the page cache.
-int nt_drop_cache(int fd);
+int nt_drop_cache(int fd, int64_t position, int64_t count);
+/// Writes the file's dirty pages without flushing the device, and consumes its pending write-back error.
+int nt_await_write_back(int fd);
 /// An exclusive lock of the open file description, which also excludes POSIX locks of other processes.
 /// 0, or -1 with EAGAIN when another holds it.
 int nt_lock_file(int fd);

@@ -74,9 +74,11 @@ extension PosixDisk {
         }
     }
 
-    /// Lets go of the file's clean pages, as if the machine had just started.
-    package func dropCache(_ file: FileID) {
-        try? withDescriptor(file, "fadvise") { descriptor throws(DiskError) in _ = nt_drop_cache(descriptor) }
+    package func dropCache(_ file: FileID, in range: Range<Int64> = 0..<1 << 62) {
+        // The kernel keeps a folio that the range covers only in part.
+        let unit = cacheFolioBytesMax
+        let (start, end) = (range.lowerBound / unit * unit, (range.upperBound + unit - 1) / unit * unit)
+        try? withDescriptor(file, "fadvise") { descriptor throws(DiskError) in _ = nt_drop_cache(descriptor, start, end - start) }
     }
 
     private static let pageBytes = Int64(sysconf(Int32(_SC_PAGESIZE)))

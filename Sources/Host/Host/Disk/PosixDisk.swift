@@ -173,6 +173,11 @@ package final class PosixDisk: Disk {
         }
     }
 
+    package func discardWriteErrors(of file: FileID?) {
+        guard let file else { return _ = nt_syncfs(rootDescriptor) }
+        try? withDescriptor(file, "sync_file_range") { descriptor throws(DiskError) in _ = nt_await_write_back(descriptor) }
+    }
+
     package func space() throws(DiskError) -> DiskSpace {
         var facts = statvfs()
         guard fstatvfs(rootDescriptor, &facts) == 0 else { throw Self.error("statvfs", name) }
