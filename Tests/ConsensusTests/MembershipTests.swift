@@ -44,6 +44,22 @@ struct MembershipTests {
             one.hear(.matched(term: 1, durable: 2), from: 4).contains(.proposeVoters(voterSet(1, 2, 3, 4))))
     }
 
+    @Test func `a third voter gets the entry that adds it only after the second has it`() {
+        var one = leader(voters: voterSet(1, 2))
+        _ = one.step(.addVoter(voter(3)))
+        _ = one.hear(.matched(term: 1, durable: 2), from: 3)
+        one.propose(1, voterSet: voterSet(1, 2, 3))
+        func isSent() -> Bool {
+            one.outgoing(to: 3).contains {
+                guard case .append(let message) = $0, case .append(let append) = message.body else { return false }
+                return !append.voterSets.isEmpty
+            }
+        }
+        #expect(!isSent())
+        #expect(one.hear(.matched(term: 1, durable: 3), from: 2).contains(.replicate(to: key(3))))
+        #expect(isSent())
+    }
+
     @Test func `thesis §4.2.1: a replica that takes too long for a round gets another round`() {
         var one = leader()
         _ = one.step(.addVoter(voter(4)))

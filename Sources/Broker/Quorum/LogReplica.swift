@@ -41,6 +41,8 @@ final class LogReplica {
     var inHand: InHand?
     /// What lies on the disk of the replica's term and vote.
     private(set) var persisted: HardState
+    /// When the loop last blocked to write it. Only the next turn's time shows for how long.
+    private var persistingSince: Instant?
     /// What the disk could not take makes Raft begin anew.
     var mustRestart = false
     /// Set while there is no space to write down term and vote: it says nothing and hears nothing.
@@ -111,6 +113,7 @@ final class LogReplica {
     private func stepThroughEvents() {
         isStepping = true
         defer { isStepping = false }
+        excludePersistence()
         while failure == nil, silentUntil == nil, let event = events.popFirst() {
             raft.termMax = .highest(by: turn.now.timestamp)
             voterSets = raft.voterSets
@@ -220,6 +223,7 @@ final class LogReplica {
     /// Does what is due.
     func advance() {
         endSilence()
+        excludePersistence()
         if raft.nextWake <= turn.now.instant { step(.timePassed) }
         lookForSpace()
         recordProgress()
@@ -228,6 +232,7 @@ final class LogReplica {
     /// When there is something to do next; nil: it takes no part.
     var nextWake: Instant? {
         if failure != nil { return nil }
+        if let persistingSince { return Instant(nanoseconds: persistingSince.nanoseconds + 1) }
         return min(silentUntil ?? raft.nextWake, awaitsSpace ? fullUntil : .distantFuture, storage.nextWake(raft) ?? .distantFuture)
     }
 
@@ -244,12 +249,13 @@ final class LogReplica {
     }
 
     func synced(_ sync: LogSync, _ error: DiskError?) {
-        syncingSince = nil
+        let isSlow = turn.now.instant.milliseconds(since: syncingSince.take() ?? turn.now.instant) > settings.electionTimeoutMs / 4
         if let error { return fail("\(error)") }
         do throws(DiskError) {
             try log.synced(sync)
             step(.durable(end: log.durableOffset))
-            try log.keepRecoveryPoint(now: turn.now.instant)
+            // Its two fsyncs would block the heartbeats for most of an election timeout.
+            if !isSlow { try log.keepRecoveryPoint(now: turn.now.instant) }
         } catch {
             return fail("\(error)")
         }
@@ -312,7 +318,7 @@ final class LogReplica {
     func persist(_ state: HardState) {
         do throws(DiskError) {
             try log.disk.replaceWhole(HardStateFile.path, HardStateFile.encode(state), directory: QuorumLog.directory)
-            persisted = state
+            (persisted, persistingSince) = (state, turn.now.instant)
         } catch {
             guard error.isResourceShortage else { return fail("\(error)") }
             turn.log(
@@ -321,6 +327,12 @@ final class LogReplica {
             silentUntil = turn.now.instant.adding(milliseconds: Self.silenceMs)
             mustRestart = true
         }
+    }
+
+    private func excludePersistence() {
+        guard let since = persistingSince, turn.now.instant > since else { return }
+        persistingSince = nil
+        raft.excludePersistence(nanoseconds: turn.now.instant - since)
     }
 
     private static let silenceMs: Int64 = 1000

@@ -36,11 +36,20 @@ extension Raft {
             electionDeadline = now
             return
         }
-        let timeout = config.electionTimeoutMs * 1_000_000
+        let backsOff = !soon && leader == nil && role != .preCandidate
+        let timeout = config.electionTimeoutMs * 1_000_000 << (backsOff ? min(max(0, leaderlessTerms - 2), 3) : 0)
         let least = soon ? timeout / (isUrgent ? 50 : 20) : role == .follower ? timeout : timeout / 2
         let spread = soon ? timeout / (isUrgent ? 10 : 5) : timeout / 2
         electionDeadline = Instant(
             nanoseconds: now.nanoseconds + least + Int64.random(in: 0...spread, using: &chance))
+    }
+
+    /// The host was blocked for that long by a `persist`, which must not count as the others' silence. A candidate's voters
+    /// have yet to persist their votes, and their disks are probably no faster.
+    package mutating func excludePersistence(nanoseconds: Int64) {
+        leaderHeardAt = leaderHeardAt.map { Instant(nanoseconds: $0.nanoseconds + nanoseconds) }
+        if electionDeadline == .distantFuture { return }
+        electionDeadline = Instant(nanoseconds: electionDeadline.nanoseconds + nanoseconds * (role == .candidate ? 2 : 1))
     }
 
     // MARK: Standing
@@ -67,6 +76,7 @@ extension Raft {
         loseLeader()
         hardState.term = LeaderEpoch(term.value + 1)
         hardState.votedFor = me
+        leaderlessTerms += 1
         role = .candidate
         votes = [me]
         isStandingByTransfer = isTransfer
@@ -156,7 +166,9 @@ extension Raft {
         if term > self.term {
             hardState.term = term
             hardState.votedFor = nil
+            leaderlessTerms += 1
         }
+        if leader != nil { leaderlessTerms = 0 }
         role = .follower
         votes = []
         guard isNews else { return }

@@ -26,6 +26,7 @@ extension Raft {
         role = .leader
         trust = .verified
         leader = me
+        leaderlessTerms = 0
         leaderHeardAt = nil
         votes = []
         incoming = nil
@@ -110,7 +111,7 @@ extension Raft {
             invariantFailed("replicating to \(key) from \(from), before the log start \(log.start)")
         }
         var end = from
-        if from < log.end.end, office.replicas[i].inFlight.count < config.appendsInFlightMax {
+        if takesEntries(office.replicas[i]) {
             end = fits(from)
             if end <= from { return nil }
             invariant(end <= log.end.end, "entries up to \(end), the log ends at \(log.end)")
@@ -130,10 +131,12 @@ extension Raft {
         switch replica.mode {
         case .probing: return false
         case .snapshot(let transfer): return transfer.sentAt == nil
-        case .streaming:
-            let hasEntries = replica.next < log.end.end && replica.inFlight.count < config.appendsInFlightMax
-            return hasEntries || min(committed, replica.next) > replica.committedSent
+        case .streaming: return takesEntries(replica) || min(committed, replica.next) > replica.committedSent
         }
+    }
+
+    private func takesEntries(_ replica: Progress) -> Bool {
+        replica.next < log.end.end && replica.inFlight.count < config.appendsInFlightMax && !awaitsOldVoters(replica)
     }
 
     mutating func replicate(_ i: Int) {

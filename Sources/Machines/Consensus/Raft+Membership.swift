@@ -51,6 +51,15 @@ extension Raft {
         for i in office.replicas.indices where new.contains(office.replicas[i].key) { sendHeartbeat(i) }
     }
 
+    /// A third voter gets the entry that adds it only after both old voters have it. One that missed it would take itself for one
+    /// of two, which have every committed entry, and could be elected with the provisional vote of the other.
+    func awaitsOldVoters(_ replica: Progress) -> Bool {
+        guard let new = voterSets.last, new.offset >= max(committed, replica.next), let old = voterSets.dropLast().last?.voters,
+            old.voters.count == 2, new.voters.contains(replica.key), !old.contains(replica.key)
+        else { return false }
+        return office.replicas.contains { old.contains($0.key) && $0.match <= new.offset }
+    }
+
     // MARK: Wishes
 
     mutating func addVoter(_ voter: Voter) {

@@ -52,6 +52,8 @@ package struct Raft: Sendable {
     /// When this replica asked the others for their pre-votes.
     var askedAt: Instant
     var electionDeadline = Instant.distantFuture
+    /// Terms entered since the last leader. From the third on, each doubles the wait for an election's result, up to eight times.
+    var leaderlessTerms = 0
     /// When the leader was last heard; nil: its connection is lost, or there is none.
     var leaderHeardAt: Instant?
     /// When there was last a leader, this replica or one that it heard; or when it began.
