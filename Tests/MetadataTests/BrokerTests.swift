@@ -289,6 +289,15 @@ struct BrokerTests {
         #expect(try cluster.start(2, run: 1) > epoch)
     }
 
+    @Test(arguments: [false, true])
+    func `a slow disk hands its leaderships only to one that is not slow`(isShared: Bool) throws {
+        var cluster = try Cluster.of(2)
+        try cluster.create(NewTopic(name: "a", assignments: [(0, [1, 2])]))
+        cluster.controller.slowDirectories = Set(isShared ? [Cluster.directory(1), Cluster.directory(2)] : [Cluster.directory(1)])
+        try cluster.run(.strainDirectories(1, epoch: cluster.epoch(1), full: [], strained: [Cluster.directory(1)]))
+        #expect(try cluster.partition("a").leader == (isShared ? 1 : 2))
+    }
+
     @Test func `who registers again after its session was lost has the disks that it had`() throws {
         var cluster = try Cluster.of(2)
         let full = [Cluster.directory(2)]

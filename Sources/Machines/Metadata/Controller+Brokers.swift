@@ -136,8 +136,12 @@ extension Controller {
         for (key, state) in touched {
             let topicRules = rules[key.topic]
             let rest = state.isr.filter { $0 != id }
-            guard let next = rest.first(where: { topicRules.isWell($0, state.directory(on: $0) ?? .zero) }) else { continue }
-            if full.contains(state.directory(on: id) ?? .zero), rest.count >= min(topicRules.inSyncMin, state.replicas.count) {
+            let place = { (broker: BrokerID) in state.directory(on: broker) ?? .zero }
+            // When all disks slow down, one of them is the first to be reported.
+            let isSlow = !full.contains(place(id)) && slowDirectories.contains(place(id))
+            guard let next = rest.first(where: { topicRules.isWell($0, place($0)) && !(isSlow && slowDirectories.contains(place($0))) })
+            else { continue }
+            if full.contains(place(id)), rest.count >= min(topicRules.inSyncMin, state.replicas.count) {
                 settle(key, state, isr: rest, topicRules, in: &draft)
             } else if state.leader == id, let change = PartitionChange(from: state, to: state.led(by: next)) {
                 draft.add(.partitionChanged(key, change))

@@ -20,6 +20,8 @@ package struct Controller: Sendable {
     /// Where new ids and placements come from. Moves on with each topic created, so that no two draw the same id.
     var chance: SeededGenerator
     var evidence = ElectionEvidence()
+    /// The log directories whose fsyncs are slow or hang, by the latest health reports. Not replicated.
+    package var slowDirectories: Set<UUID128> = []
     /// The broker whose configuration file gives defaults, this one.
     let broker: BrokerID
     let staticProperties: [String: String]

@@ -82,6 +82,14 @@ struct DemotionPolicyTests {
         }
     }
 
+    @Test func `a hung disk is demoted while the other brokers are on probation`() {
+        let reviewer = Reviewer()
+        for id: BrokerID in [1, 2] { _ = reviewer.run([id: disk(hungMs: 3000)]) }
+        let recovered = HealthReport(usualFsyncMs: 1, longestFsyncMs: 3000)
+        #expect(reviewer.run([1: recovered, 2: recovered, 3: disk(hungMs: 5000)]) == [1, 2, 3])
+        #expect((1...3).map { reviewer.image.demotions[BrokerID($0)]?.isRecovering } == [true, true, false])
+    }
+
     @Test func `two slow disks of five are demoted, and three are not`() {
         let slow = disk(slowMs: 400)
         #expect(Reviewer(brokers: 5).run([2: slow, 4: slow]) == [2, 4])

@@ -10,6 +10,7 @@ package final class NodeHealth: Sendable {
         var suspects: Set<BrokerID> = []
         var unreachable: [BrokerID] = []
         var respondedAt: [BrokerID: Instant] = [:]
+        var fetchStalledAt: [BrokerID: Instant] = [:]
         var loopsRanAt: [LoopID: Instant] = [:]
         var faults: [NodeFault] = []
     }
@@ -71,6 +72,15 @@ package final class NodeHealth: Sendable {
     /// Whether any data loop has had a response from the broker within `patienceMs`.
     package func isResponding(_ id: BrokerID, at now: Instant) -> Bool {
         state.withLock { $0.respondedAt[id] }.map { now.milliseconds(since: $0) < patienceMs } ?? false
+    }
+
+    package func noteStalledFetches(from ids: Set<BrokerID>, at now: Instant) {
+        state.withLock { state in for id in ids { state.fetchStalledAt[id] = now } }
+    }
+
+    /// Whether any data loop has seen a stalled fetch from the broker within `patienceMs`.
+    package func hasStalledFetch(from id: BrokerID, at now: Instant) -> Bool {
+        state.withLock { $0.fetchStalledAt[id] }.map { now.milliseconds(since: $0) < patienceMs } ?? false
     }
 
     /// The unfenced brokers whose Kafka port fails the probes, sorted.

@@ -6,6 +6,8 @@ import Vocabulary
 struct DemotionPolicy {
     /// A disk is at fault only if it is this many times slower than most other nodes'.
     private static let outlierFactor: Int64 = 4
+    /// Or if it has hung this much longer than they did, and they have resumed. Reports differ in age by less.
+    private static let hungMarginMs: Int64 = 1500
     /// One broken link does not show which end is at fault. Reports of others may follow.
     private static let settleMs: Int64 = 750
     /// How long a fault must be absent before it is forgiven. Each relapse doubles it.
@@ -70,14 +72,20 @@ struct DemotionPolicy {
     private static func outliers(of id: BrokerID, _ reports: [BrokerID: HealthReport], _ image: ClusterImage)
         -> [Demotion.Directory]
     {
-        let others = reports.filter { $0.key != id && image.demotions[$0.key]?.directories.isEmpty != false }
-            .values
+        // A node that is only on probation is a baseline again.
+        let others = reports.filter { other, report in
+            other != id
+                && (report.directories.isEmpty || image.demotions[other]?.directories.isEmpty != false)
+        }.values
         // With medians, a minority of bad disks cannot hide each other.
         guard let longestMs = upperMedian(others.map(\.longestFsyncMs)) else { return [] }
         let usualMs = upperMedian(others.map(\.usualFsyncMs).filter { $0 >= 0 }) ?? -1
         let factor = image.demotions[id]?.directories.isEmpty == false ? outlierFactor / 2 : outlierFactor
+        let areOthersWell = others.allSatisfy(\.directories.isEmpty)
         return (reports[id]?.directories ?? []).compactMap { directory in
-            let isHung = directory.hungMs / factor > longestMs
+            let isHung =
+                directory.hungMs / factor > longestMs
+                || areOthersWell && directory.hungMs > longestMs + hungMarginMs
             guard isHung || usualMs >= 0 && directory.slowMs / factor > usualMs else { return nil }
             return Demotion.Directory(
                 id: directory.id, path: directory.path, isHung: isHung,

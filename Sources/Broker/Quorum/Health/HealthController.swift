@@ -30,6 +30,7 @@ final class HealthController {
 
     /// - Parameter reports: the recent ones, including this node's.
     func review(_ reports: [BrokerID: HealthReport]) {
+        office.state.metadata.slowDirectories = Set(reports.values.flatMap(\.directories).map(\.id))
         if handOverIfIsolated(reports) { return }
         let configs = office.state.metadata.configs
         guard configs.isOn("broker.demotion.enable"), !Canary.demotesNobody.isChosen else {

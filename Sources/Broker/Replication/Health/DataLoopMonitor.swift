@@ -48,6 +48,10 @@ package final class DataLoopMonitor {
                 || image.demotions[id].map { $0.isStalled && !$0.isRecovering } == true
         }
         health.suspect(suspects)
+        if !suspects.isEmpty {
+            health.noteStalledFetches(
+                from: peers.brokersWithStalledFetches(forMs: health.patienceMs), at: loop.now)
+        }
         health.noteResponses(from: peers.takeRespondingBrokers(), at: loop.now)
         // A client behind a load balancer can reach another broker only through a new connection.
         guard health.redirectsClients || image.demotions[loop.nodeID]?.cannotReach.isEmpty == false else {

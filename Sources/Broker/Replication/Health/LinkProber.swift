@@ -29,6 +29,8 @@ final class LinkProber {
         var hasFailed: Bool = false
         /// The last probe did not time out: its connection could not be opened, or was closed.
         var wasRefused: Bool = false
+        /// Since the last response, an established connection has failed to carry a probe or a fetch.
+        var losesPackets: Bool = false
 
         init(epoch: Int64, at now: Instant) { (self.epoch, suspectedAt, nextProbe) = (epoch, now, now) }
     }
@@ -82,10 +84,12 @@ final class LinkProber {
             check(link, to: id)
             if link.sentAt == nil, now >= link.nextProbe { probe(link, to: id) }
         }
-        // A broker at its connection limit refuses probes, while its open connections work.
+        // A broker at a connection limit refuses probes or leaves them in its accept queue, while its open
+        // connections work.
         let health = loop.broker.health
         health.unreachable = links.filter { id, link in
-            link.verdict == .down && !(link.wasRefused && health.isResponding(id, at: now))
+            link.verdict == .down
+                && (link.losesPackets && !link.wasRefused || !health.isResponding(id, at: now))
         }.keys.sorted()
     }
 
@@ -119,11 +123,17 @@ final class LinkProber {
         {
             link.verdict = .down
             loop.turn.log(
-                .warning, "Cannot reach another broker's Kafka port, or large packets are dropped.",
+                .warning,
+                "Cannot reach another broker's Kafka port: it accepts no connections, or packets are dropped.",
                 fields(of: id))
         }
-        if let sentAt = link.sentAt, loop.now.milliseconds(since: max(sentAt, handshakeAt)) >= 2 * patienceMs
+        let waitedMs = link.sentAt.map { loop.now.milliseconds(since: max($0, handshakeAt)) } ?? 0
+        if waitedMs >= patienceMs && peers.isProbeConnectionEstablished(to: id)
+            || loop.broker.health.hasStalledFetch(from: id, at: loop.now)
         {
+            link.losesPackets = true
+        }
+        if waitedMs >= 2 * patienceMs {
             peers.closeProbeConnection(to: id)
             (link.sentAt, link.hasFailed, link.wasRefused) = (nil, true, false)
         }
@@ -146,7 +156,7 @@ final class LinkProber {
                 loop.turn.log(.info, "Another broker is reachable again.", fields(of: id))
             }
             link.verdict = .up(currentSince: response.hasCurrentMetadata ? currentSince : nil)
-            link.unansweredSince = nil
+            (link.unansweredSince, link.losesPackets) = (nil, false)
         }
     }
 

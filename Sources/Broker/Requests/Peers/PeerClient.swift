@@ -138,6 +138,9 @@ struct PeerClient<Question> {
         return found.sorted { $0.number < $1.number }.map(\.name)
     }
 
+    /// Whether the lane's connection has completed its first handshake.
+    func isEstablished(_ name: PeerLane) -> Bool { lanes[name].map { $0.link != nil && $0.security == nil } ?? false }
+
     func handshakeTime(of name: PeerLane) -> Instant? { lanes[name]?.handshakeAt }
 
     // MARK: - Asking

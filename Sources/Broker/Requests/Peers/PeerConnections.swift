@@ -156,6 +156,17 @@ package final class PeerConnections {
         return suspects
     }
 
+    /// The brokers that have owed a response to a fetch for that long, on an established connection.
+    package func brokersWithStalledFetches(forMs milliseconds: Int64) -> Set<BrokerID> {
+        let lanes = client.lanes(
+            withDeadlineBefore: loop.now.adding(milliseconds: Self.responseMs - milliseconds))
+        return Set(
+            lanes.filter {
+                ($0.purpose == .replication || $0.purpose == .catchUp) && client.isEstablished($0)
+            }
+            .map(\.broker))
+    }
+
     /// The brokers that have responded since the last call.
     package func takeRespondingBrokers() -> Set<BrokerID> { client.takeRespondingBrokers() }
 
@@ -187,6 +198,10 @@ package final class PeerConnections {
     /// When the probe connection last made a step in its handshake.
     package func probeHandshakeTime(to broker: BrokerID) -> Instant? {
         client.handshakeTime(of: PeerLane(broker: broker, purpose: .probe))
+    }
+
+    package func isProbeConnectionEstablished(to broker: BrokerID) -> Bool {
+        client.isEstablished(PeerLane(broker: broker, purpose: .probe))
     }
 
     /// A probe in flight gets no completion.
