@@ -101,7 +101,7 @@ int nt_ring_write(nt_ring *ring, int fd, const void *bytes, size_t count, int64_
     // the processor which the disk interrupts, and where others keep that busy it waits for them, 4 ms each time.
     struct io_uring_sqe *entry = entry_at(ring, tail);
     entry->opcode = IORING_OP_WRITE;
-    entry->flags = IOSQE_IO_LINK | IOSQE_CQE_SKIP_SUCCESS;
+    entry->flags = IOSQE_IO_LINK;
     entry->fd = fd;
     entry->addr = (uint64_t)(uintptr_t)bytes;
     entry->len = (unsigned)count;
@@ -113,21 +113,13 @@ int nt_ring_write(nt_ring *ring, int fd, const void *bytes, size_t count, int64_
     entry->fsync_flags = IORING_FSYNC_DATASYNC;
     entry->user_data = token;
     atomic_store_explicit(ring->submission_tail, tail + 2, memory_order_release);
-    unsigned left = 2;
-    while (1) {
-        long taken = syscall(SYS_io_uring_enter, ring->fd, left, 0, 0, NULL, 0);
-        if (taken == left) return 0;
-        if (taken == 1) {
-            // Only the write, which cannot be called back: the flush waits for it by itself then.
-            entry->flags = IOSQE_IO_DRAIN;
-            left = 1;
-        } else if (left == 2 && !(taken < 0 && errno == EINTR)) {
-            // Not taken: so it must not be taken later either.
-            atomic_store_explicit(ring->submission_tail, tail, memory_order_release);
-            if (taken == 0) errno = EAGAIN;
-            return -1;
-        }
-    }
+    long taken;
+    do taken = syscall(SYS_io_uring_enter, ring->fd, 2, 0, 0, NULL, 0);
+    while (taken < 0 && errno == EINTR);
+    if (taken < 0) taken = 0;
+    // What the kernel has not taken must not be taken later: a link does not span two submissions.
+    atomic_store_explicit(ring->submission_tail, tail + (unsigned)taken, memory_order_release);
+    return (int)taken;
 }
 
 int nt_ring_next(nt_ring *ring, uint64_t *token, int *outcome) {

@@ -117,7 +117,8 @@ nt_ring *nt_ring_create(void);
 void nt_ring_destroy(nt_ring *ring);
 /// Readable while something has ended.
 int nt_ring_descriptor(const nt_ring *ring);
-/// Begins a write that ends when it is on stable storage; the bytes must stay as they are until then. 0, or -1 with errno.
+/// Submits a write and then an fdatasync, which a failed or short write cancels. The bytes must stay as they are meanwhile.
+/// Returns how many of the two the kernel has taken. Each of those gets a completion.
 int nt_ring_write(nt_ring *ring, int fd, const void *bytes, size_t count, int64_t position, uint64_t token);
 /// Takes what has ended: 1, with its token, and 0 where all of it is on stable storage; 0 when there is nothing. What failed may be told
 /// twice: how many bytes were written or a negative errno value, then that there was no flush.

@@ -10,8 +10,15 @@ import Vocabulary
 /// Durable writes that one loop has begun and that end by themselves: no thread waits for them, so none has to be woken twice.
 /// (On a virtual disk a write of 16 KiB is acknowledged 40 µs sooner than through a thread, for less than half of the processor's time.)
 final class WriteRing {
+    private struct Write {
+        let request: SyncRequest
+        let start: Instant
+        var completionsLeft: Int32
+        var hasFailed: Bool
+    }
+
     private let ring: OpaquePointer
-    private var underWay: [UInt64: (request: SyncRequest, start: Instant)] = [:]
+    private var underWay: [UInt64: Write] = [:]
     private var lastToken: UInt64 = 0
 
     /// Nil where the kernel has no io_uring, or forbids it: the pool for syncs does it all then.
@@ -53,9 +60,10 @@ final class WriteRing {
             let descriptor = disk.directDescriptor(of: write.file)
         else { return false }
         lastToken += 1
-        guard nt_ring_write(ring, descriptor, write.bytes.baseAddress, write.bytes.count, write.position, lastToken) == 0
-        else { return false }
-        underWay[lastToken] = (request, SystemClock.instant())
+        let taken = nt_ring_write(ring, descriptor, write.bytes.baseAddress, write.bytes.count, write.position, lastToken)
+        guard taken > 0 else { return false }
+        // Without its fdatasync, the write is repeated by a thread once the kernel is done with the bytes.
+        underWay[lastToken] = Write(request: request, start: SystemClock.instant(), completionsLeft: taken, hasFailed: taken < 2)
         request.owner.begins()
         return true
     }
@@ -65,9 +73,14 @@ final class WriteRing {
         var token: UInt64 = 0
         var outcome: Int32 = 0
         while nt_ring_next(ring, &token, &outcome) != 0 {
-            guard let (request, start) = underWay.removeValue(forKey: token) else { continue }
-            request.owner.took(SystemClock.instant() - start)
-            body(request, outcome == 0)
+            guard var write = underWay.removeValue(forKey: token) else { continue }
+            (write.completionsLeft, write.hasFailed) = (write.completionsLeft - 1, write.hasFailed || outcome < 0)
+            guard write.completionsLeft == 0 else {
+                underWay[token] = write
+                continue
+            }
+            write.request.owner.took(SystemClock.instant() - write.start)
+            body(write.request, !write.hasFailed)
         }
     }
 
