@@ -18,6 +18,7 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     let audit = openAuditLog(properties, format: options.format)
     let logger = Logger(label: "needletail") { _ in AuditLogHandler(sink, threshold: threshold, audit: audit)
     }
+    ThreadStarter.install(logger: logger)
     let running = Mutex<Node?>(nil)
     let code = Atomic(EXIT_SUCCESS)
     let service = ServiceNotifier(logger: logger)
