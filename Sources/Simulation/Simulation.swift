@@ -59,8 +59,8 @@ package final class Simulation {
         // A leader tells by its own clock how long a node lives.
         if options.faults.kinds.contains(.skewClock) { options.workload.ttlNodes = 0 }
         // What their readers were shown must be there, and nobody mends a record at once.
-        if options.workload.kafka.transactors > 0 { options.faults.kinds.removeAll { $0 == .rotRecords } }
-        options.workload.kafka.mayRot = options.faults.kinds.contains(.rotRecords)
+        if options.workload.kafka.transactors > 0 { options.faults.kinds.removeAll { $0 == .rotRecords || $0 == .badSector } }
+        options.workload.kafka.mayRot = options.faults.kinds.contains { $0 == .rotRecords || $0 == .badSector }
         self.options = options
         let world = World(seed: seed, brokers: self.options.brokers)
         world.trace.print = print

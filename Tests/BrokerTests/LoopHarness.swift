@@ -209,7 +209,9 @@ final class LoopHarness {
         case .sync(let request): holdsSyncs ? heldSyncs.append(request) : carryOut(request)
         case .writeBack: break
         case .object(_, let mail): carryOut(.post(mail(.failure(.noStore))))
-        case .work(let request): holdsWork ? heldWork.append(request) : carryOut(request)
+        case .work(let request):
+            if case .appends = request.place { return carryOut(request) }
+            holdsWork ? heldWork.append(request) : carryOut(request)
         case .log(let line): lines.append(line)
         case .dial(let dial): dials.append(dial)
         case .up, .failed: invariantFailed("a data loop asks for \(effect)")

@@ -78,8 +78,9 @@ struct TurnSharesTests {
         let peer = harness.connect()
         harness.holdsSyncs = true
         receive(burst(400, makeProduce(topic, makeBatch([String(repeating: "x", count: 500)]))), from: peer)
-        #expect(topic.partitions[0]!.logEnd == 400)
         #expect(peer.unread.isEmpty)
+        harness.settle()
+        #expect(topic.partitions[0]!.logEnd == 400)
     }
 
     @Test func `a share is had anew each turn`() throws {

@@ -148,7 +148,8 @@ struct CompactionTests {
                 _ = try? compact(log, now: 1)
                 disk.fail(operation, with: reason, after: .max)
                 #expect(Dictionary(try read(log).map { ($0.key, $0.value) }) { $1 } == expected, "\(operation) \(after)")
-                try log.syncAll(checkpoint: true)
+                // No fsync succeeds after one that failed.
+                if operation != .sync { try log.syncAll(checkpoint: true) }
                 let point = log.recoveryPoint
                 disk.crash()
                 let (next, _) = try Log.open(disk: disk, topicPartition: partition, topicID: topicID, config: config, start: RecoveryStart(recoveryPoint: point), now: 2)

@@ -52,7 +52,7 @@ extension Log {
             return AppendItem(bytes: copy, header: header(bytes))
         }
         defer { items.forEach { $0.bytes.deallocate() } }
-        try append(&items, leaderEpoch: epoch, budget: budget, now: now)
+        try append(&items, leaderEpoch: epoch, to: budget.map(AppendTarget.tailIfPossible) ?? .file, now: now)
         return items.map(\.outcome)
     }
 

@@ -94,7 +94,8 @@ struct SegmentTailTests {
         let disk = SimulatedDisk()
         let log = try makeLog(disk) { $0.segmentBytes = 300 }
         try log.append(records(1), records(1), records(1))
-        disk.fail(.open, with: .noSpace)
+        // The second attempt follows the release of the reserve.
+        disk.fail(.open, with: .noSpace, times: 2)
         #expect(throws: LogError.self) { try log.truncate(to: offset, now: 0) }
         #expect(log.segments.allSatisfy { disk.exists($0.path) })
         try log.truncate(to: offset, now: 0)

@@ -19,6 +19,7 @@ FAULT_LIBRARY = r"""
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -26,7 +27,7 @@ FAULT_LIBRARY = r"""
 
 #define FIND_REAL(name) static __typeof__(name) *real; if (!real) real = dlsym(RTLD_NEXT, #name)
 
-static volatile struct { int fsync_ms, clock_seconds, writes_hang; } none, *fault = &none;
+static volatile struct { int fsync_ms, clock_seconds, writes_hang, threads_fail; } none, *fault = &none;
 
 __attribute__((constructor)) static void map_faults(void) {
     fault = mmap(NULL, sizeof none, PROT_READ, MAP_SHARED, open(getenv("FAULT_FILE"), O_RDONLY | O_CLOEXEC), 0);
@@ -46,6 +47,12 @@ int fdatasync(int fd) { FIND_REAL(fdatasync); stall(); return real(fd); }
     FIND_REAL(name); while (fault->writes_hang) poll(NULL, 0, 20); return real(fd, data, count, at); }
 HANGING_WRITE(pwrite)
 HANGING_WRITE(pwritev)
+// The only one that an event loop calls.
+HANGING_WRITE(sendfile)
+
+int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *argument) {
+    FIND_REAL(pthread_create); return fault->threads_fail ? EAGAIN : real(thread, attributes, run, argument);
+}
 
 int clock_gettime(clockid_t id, struct timespec *time) {
     FIND_REAL(clock_gettime);
@@ -78,7 +85,7 @@ class FaultyCluster(Cluster):
         self._cleanup = ExitStack()
         self._cleanup.callback(self._network.close)
         for server, address, prefix in zip(self.servers, self._network.addresses, self._network.prefixes, strict=True):
-            (server.directory / "faults").write_bytes(bytes(12))
+            (server.directory / "faults").write_bytes(bytes(16))
             server.host = address
             server.prefix = [*prefix, "env", f"LD_PRELOAD={library}", f"FAULT_FILE={server.directory / 'faults'}"]
         self.change_ports()
@@ -130,8 +137,11 @@ class FaultyCluster(Cluster):
         self._set_fault(server, fsync_ms=-1)
 
     def hang_writes(self, server: NeedletailServer) -> None:
-        """Blocks the event loops too, as a file system does some time after its device has stopped."""
+        """As a file system does some time after its device has stopped."""
         self._set_fault(server, fsync_ms=-1, writes_hang=True)
+
+    def refuse_threads(self, server: NeedletailServer) -> None:
+        self._set_fault(server, threads_fail=True)
 
     def slow_fsync(self, server: NeedletailServer, milliseconds: int) -> None:
         self._set_fault(server, fsync_ms=milliseconds)
@@ -163,8 +173,12 @@ class FaultyCluster(Cluster):
 
     @staticmethod
     def _set_fault(
-        server: NeedletailServer, fsync_ms: int = 0, clock_seconds: int = 0, writes_hang: bool = False
+        server: NeedletailServer,
+        fsync_ms: int = 0,
+        clock_seconds: int = 0,
+        writes_hang: bool = False,
+        threads_fail: bool = False,
     ) -> None:
         # In place: truncating a mapped file would kill the broker with SIGBUS.
         with (server.directory / "faults").open("r+b") as file:
-            file.write(struct.pack("iii", fsync_ms, clock_seconds, writes_hang))
+            file.write(struct.pack("iiii", fsync_ms, clock_seconds, writes_hang, threads_fail))

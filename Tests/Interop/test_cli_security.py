@@ -22,7 +22,8 @@ from broker import Broker, binary, eventually, free_port, needletail
 MODULES = "org.apache.kafka.common.security."
 # Far above the test's own time limit: a command that retries instead of failing makes the test fail.
 PATIENT = ("--request-timeout", "600000")
-OFFLINE = {"start", "dev", "format", "cluster recover", "log dump", "log dismiss", "bench disk", "bench report"}
+OFFLINE = {"start", "dev", "format", "cluster recover", "bench disk", "bench report"}
+OFFLINE |= {"log dump", "log dismiss", "log truncate"}
 
 
 def succeeds(*arguments, **options) -> str:

@@ -7,7 +7,7 @@ import time
 import pytest
 
 import volumes
-from broker import eventually
+from broker import eventually, needletail
 from cluster import SHORT_WAITS, logged, metric, refused_start
 from contents import Contents
 from runbooks import wait_for_full_health
@@ -184,6 +184,47 @@ def test_truncation_after_an_unclean_election_is_logged_counted_and_saved(new_cl
     eventually(lambda: metric(complete, TRUNCATED) == 15, what="15 truncated records in the metric")
     saved = b"".join(path.read_bytes() for path in complete.log_dirs[0].glob("pair-0*-truncated/*.log"))
     assert saved.count(b"given up") == 15
+
+
+@pytest.mark.parametrize("is_mounted_again", [True, False])
+def test_a_sole_replica_waits_for_its_unmounted_volume(new_cluster, is_mounted_again):
+    """The mount point is formatted again, which repeats the volume's directory id."""
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
+    victim = cluster.followers()[0]
+    cluster.create("alone", [[victim.number]])
+    cluster.write("alone", {0: [b"kept"]})
+    victim.stop()
+    mount_point, directory_id = victim.log_dirs[0], volumes.directory_id(victim)
+    volume = mount_point.rename(mount_point.with_name("volume"))
+    cluster.format()
+    assert volumes.directory_id(victim) == directory_id
+    for _ in range(2):
+        victim.start(40)
+        assert cluster.topics(victim)["alone"][0].leader == -1 and not (mount_point / "alone-0").exists()
+        victim.stop()
+    if is_mounted_again:
+        shutil.rmtree(mount_point)
+        volume.rename(mount_point)
+    victim.start(40)
+    if not is_mounted_again:
+        cluster.tool("topic", "elect", "alone", "--unclean")
+    cluster.write("alone", {0: [b"new"]})
+    assert cluster.values("alone") == {0: [b"kept"] * is_mounted_again + [b"new"]}
+
+
+def test_a_corrupt_compacted_follower_is_copied_again(new_cluster):
+    cluster = new_cluster(properties={"log.scrub.interval.ms": 1000}).start()
+    follower = cluster.servers[1]
+    cluster.create("t", [[1, 2, 3]], {"cleanup.policy": "compact"})
+    assert needletail("produce", "t", "-K", ":", "-b", follower.bootstrap, stdin="key:intact\n").returncode == 0
+    (segment,) = segment_files(follower.partition_directory("t"))
+    eventually(lambda: b"intact" in segment.read_bytes(), what="the segment's write")
+    with open(segment, "r+b") as file:
+        file.seek(segment.read_bytes().index(b"intact"))
+        file.write(b"BROKEN")
+    eventually(lambda: logged(follower, "Re-creating a corrupt replica"), 30, what="the repair")
+    eventually(lambda: segment.exists() and b"intact" in segment.read_bytes(), 30, what="the new copy")
+    cluster.wait_in_sync()
 
 
 def test_giving_up_a_sole_replica_is_an_unclean_election(new_cluster):

@@ -2,13 +2,13 @@
 
 import json
 import os
-import re
 
 import pytest
 
 from broker import eventually, needletail
 from cluster import metric
 from stored_data import CLOSING_LOGS
+from volumes import fingerprint
 from wire import FETCH, Connection, batch, fetch_body
 
 
@@ -48,11 +48,34 @@ def test_status_and_describe_report_it(cluster):
     assert "KAFKA_STORAGE_ERROR" in warning
 
 
-def test_truncating_the_partial_batch_recovers_it(cluster):
+def test_log_truncate_recovers_it_and_keeps_what_it_removes(cluster):
+    directory = cluster.servers[0].partition_directory("t", 0)
+    (segment,) = directory.glob("*.log")
+    before = segment.read_bytes()
+    assert "stop the broker" in needletail("log", "truncate", directory).stderr
     cluster.stop()
-    dump = needletail("log", "dump", cluster.servers[0].partition_directory("t", 0)).stdout
-    segment, position = re.search(r"PROBLEM (.*\.log): at position (\d+)", dump).groups()
-    os.truncate(segment, int(position))
+    files = fingerprint(directory.parent)
+    assert "offset 1;" in needletail("log", "truncate", directory, "--dry-run").stdout
+    assert fingerprint(directory.parent) == files
+    assert needletail("log", "truncate", directory).returncode == 0
+    (saved,) = directory.parent.glob("t-0.1.*-truncated/*.corrupt")
+    assert segment.read_bytes() + saved.read_bytes() == before
     cluster.start().write("t", {0: [b"new"]})
     assert cluster.values("t")[0] == [b"kept", b"new"]
     assert "all with a leader" in cluster.tool("cluster", "status")
+
+
+def test_valid_batches_after_the_corruption_need_force_and_can_be_replayed(new_cluster):
+    cluster = new_cluster(1).start()
+    cluster.create("t", [[1]])
+    for value in (b"kept", b"corrupt", b"third", b"fourth"):
+        cluster.write("t", {0: [value]})
+    cluster.stop()
+    directory = cluster.servers[0].partition_directory("t", 0)
+    (segment,) = directory.glob("*.log")
+    corrupt = segment.read_bytes().replace(b"corrupt", b"CORRUPT")
+    segment.write_bytes(corrupt)
+    assert "--force" in needletail("log", "truncate", directory).stderr and segment.read_bytes() == corrupt
+    assert needletail("log", "truncate", directory, "--force").returncode == 0
+    cluster.start().tool("log", "replay", *directory.parent.glob("t-0.*-truncated"))
+    assert cluster.values("t")[0] == [b"kept", b"third", b"fourth"]

@@ -20,7 +20,7 @@ from coordination import client
 from faulty_cluster import DAY, FaultyCluster, unavailable_reason
 from split_cluster import set_roles
 from steady_writers import RecordWriter, TransactionWriter
-from wire import PRODUCE, Connection, batch, fetch_body, frame, produce_body
+from wire import Connection, batch, fetch_body, frame
 
 SKIP_REASON = unavailable_reason()
 pytestmark = pytest.mark.skipif(SKIP_REASON is not None, reason=SKIP_REASON or "")
@@ -114,17 +114,16 @@ def test_a_waiter_on_a_broker_with_a_hung_fsync_gets_a_released_lock(cluster):
             cluster.heal()
 
 
-def test_a_leader_whose_loops_are_blocked_loses_its_producer(unstarted):
+def test_a_leader_whose_writes_hang_loses_its_producer(unstarted):
     for server in unstarted.servers:
-        server.properties["log.tail.max.bytes"] = 0  # So that the loops write the segments.
+        server.properties["log.tail.max.bytes"] = 0  # So that every append writes its segment.
     cluster = unstarted.start()
     controller, victim, other = cluster.roles()
     create_topic(cluster, [victim, other, controller])
     with RecordWriter(cluster, "t") as writer:
         cluster.hang_writes(victim)
         writer.wait_for_writes(RECOVERY_SECONDS)
-        sample = f'cluster_node_fault{{node_id="{victim.number}",cause="stall"}} 1'
-        eventually(lambda: sample in http_get(victim, "/metrics")[1], RECOVERY_SECONDS, what="the metric")
+        assert not logged(victim, "is blocked")
         cluster.heal()
     assert writer.lost_records() == 0 and not writer.errors
 
@@ -139,15 +138,20 @@ def test_one_blocked_loop_keeps_no_consumer_on_the_other(cluster, blocked):
 
         def is_sent_away():
             try:
-                return struct.unpack_from(">h", reader.ask(1, 4, fetch_body("t", wait_ms=0)), 19)[0] != 0
+                return struct.unpack_from(">h", reader.ask(1, 4, fetch_body("t", 0, 1, wait_ms=0)), 19)[0] != 0
             except ConnectionError:
                 return True
 
+        # Large enough to be read with sendfile.
+        assert writer.produce("t", 0, batch([bytes(300_000)])) == (0, 0)
         assert not is_sent_away()
         cluster.hang_writes(victim)
         try:
-            writer.send(frame(PRODUCE, 7, produce_body("t", 0, batch([b"blocks its loop"]), acks=1)))
+            writer.send(frame(1, 4, fetch_body("t")))
             eventually(is_sent_away, RECOVERY_SECONDS, 0.2, "an error or a closed connection")
+            eventually(lambda: logged(victim, "is blocked"), RECOVERY_SECONDS, what="the watchdog")
+            sample = f'cluster_node_fault{{node_id="{victim.number}",cause="stall"}} 1'
+            eventually(lambda: sample in http_get(victim, "/metrics")[1], RECOVERY_SECONDS, what="the metric")
         finally:
             cluster.heal()
 
@@ -180,21 +184,46 @@ def test_a_consumer_leaves_the_follower_in_its_rack_when_that_leaves_the_isr(clu
         assert consumer.poll(RECOVERY_SECONDS).value() == b"after"
 
 
-def test_a_broker_at_its_connection_limit_is_not_demoted(unstarted):
+@pytest.mark.parametrize("limit", [{"max.connections": 60}, {"max.connection.creation.rate": 5}], ids=["count", "rate"])
+def test_a_broker_at_its_connection_limit_is_not_demoted(unstarted, limit):
     for server in unstarted.servers:
-        server.properties["max.connections"] = 60
+        server.properties |= limit
     controller, full, other = unstarted.start().roles()
     create_topic(unstarted, [controller, full, other], [full, controller, other])
     time.sleep(4)  # Until the probe connections of the start are closed.
     with ExitStack() as stack, Connection(controller.address) as link:
-        for _ in range(80):
+        for _ in range(120):
             stack.enter_context(socket.create_connection(full.address))
         # A late follower makes the leader probe all its peers.
         other.pause()
         threading.Timer(1.2, other.resume).start()
         link.produce("t", 0, batch([b"x"]))
         time.sleep(4)
+    assert logged(controller, "Cannot reach", f"broker.id={full.number}")
     assert not logged(controller, "demoted a faulty", f"broker.id={full.number}")
+
+
+def test_a_controller_is_elected_while_all_disks_are_slow(cluster):
+    controller, one, other = cluster.roles()
+    create_topic(cluster, [controller, one, other])
+    with RecordWriter(cluster, "t") as writer:
+        for server in cluster.servers:
+            cluster.slow_fsync(server, 300)
+        controller.kill()
+        writer.wait_for_writes(RECOVERY_SECONDS)
+        cluster.heal()
+    assert writer.lost_records() == 0 and not writer.errors
+
+
+def test_a_broker_that_cannot_start_threads_continues_with_fewer(cluster):
+    victim = cluster.roles()[1]
+    cluster.refuse_threads(victim)
+    create_topic(cluster, *[[victim]] * 8)
+    values = {partition: [bytes(300_000)] * 3 for partition in range(8)}
+    cluster.write("t", values)
+    assert cluster.values("t") == values
+    eventually(lambda: logged(victim, "Cannot start a thread"), what="the error")
+    assert victim.stop(30) == 0
 
 
 def test_a_leader_that_its_followers_cannot_reach_is_replaced(cluster):

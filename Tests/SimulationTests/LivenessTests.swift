@@ -20,6 +20,13 @@ struct LivenessTests {
         #expect(result.failure?.rule == "clients make progress")
     }
 
+    @Test func `a controller is elected while all disks are slow`() throws {
+        let result = try run(
+            "sickness=crashWithAllDisksSlow", "sickController=true", "progressOf=producer", "sickMs=9000",
+            "stallMaxMs=8000")
+        #expect(result.failure == nil)
+    }
+
     @Test func `consecutive seeds cover every sickness`() {
         let drawn = Sickness.allCases.indices.map { SimulationOptions(seed: UInt64($0)).liveness.sickness }
         #expect(drawn == Sickness.allCases)

@@ -135,6 +135,8 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case readsStaleSchemas = 64
         /// A member of a streams group gets a task that another member has not revoked.
         case givesUnrevokedTask = 65
+        /// Recovery takes bytes for durable because it can read them, and does not write them again.
+        case trustsPageCache = 66
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

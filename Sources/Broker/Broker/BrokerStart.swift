@@ -98,7 +98,8 @@ package struct BrokerStart: Sendable {
                         disk: BrokerDisk(
                             disk: disk, directoryID: directory.identity.directoryID, journal: journal,
                             savedTails: directory.checkpoints.savedTails, tailBudget: tailBudget,
-                            closedLogs: ClosedLogTable(disk: disk, checkpoints: directory.checkpoints)),
+                            closedLogs: ClosedLogTable(disk: disk, checkpoints: directory.checkpoints),
+                            space: directory.checkpoints.space),
                         directory: directory, failure: nil, isMetadataOnly: isMetadataOnly))
             } catch {
                 if let error = fatal(error) { throw error }

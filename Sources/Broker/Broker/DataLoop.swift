@@ -2,6 +2,7 @@ import CoordinatorRuntime
 import GroupAPIs
 package import Loops
 package import Partitions
+import Ports
 import Replication
 import Requests
 import SchemaAPIs
@@ -67,9 +68,9 @@ package final class DataLoop {
         loop.begin(at: now)
         defer { finishCall() }
         if connection.client.isOutbound {
-            return services.peers.read(UnsafeRawBufferPointer(bytes), from: connection)
+            return LoopGuard.run { services.peers.read(UnsafeRawBufferPointer(bytes), from: connection) }
         }
-        return services.reader.read(bytes, from: connection)
+        return LoopGuard.run { services.reader.read(bytes, from: connection) }
     }
 
     /// The connection's waiting requests are dropped. Its appended records stay.
@@ -98,6 +99,10 @@ package final class DataLoop {
 
     package func deliver(_ message: DataMessage, now: Moment) {
         loop.begin(at: now)
+        LoopGuard.run { handle(message) }
+    }
+
+    private func handle(_ message: DataMessage) {
         let writer = services.writer
         switch message {
         case .request(let request): services.dispatcher.execute(request)
@@ -132,13 +137,15 @@ package final class DataLoop {
     /// - Returns: when to call again at the latest, or nil if nothing waits for a time.
     package func advance(to now: Moment) -> Instant? {
         loop.begin(at: now)
-        services.reader.beginTurn()
-        loop.timers.fire(at: now.instant)
-        services.peers.advance()
-        services.monitor.advance()
-        services.groups.runtime.advance()
-        services.transactions.runtime.advance()
-        services.shareState.runtime.advance()
+        LoopGuard.run {
+            services.reader.beginTurn()
+            loop.timers.fire(at: now.instant)
+            services.peers.advance()
+            services.monitor.advance()
+            services.groups.runtime.advance()
+            services.transactions.runtime.advance()
+            services.shareState.runtime.advance()
+        }
         finishCall()
         var wake = Instant.earliest(loop.timers.nextWake, services.peers.nextWake)
         wake = Instant.earliest(wake, services.monitor.nextWake)
@@ -152,16 +159,18 @@ package final class DataLoop {
     package func takeDirty() -> [BrokerConnection] { loop.turn.takeDirty() }
 
     package func takeOutbound() -> [LoopEffect] {
-        services.writer.writeJournals()
+        services.writer.startWrites()
         return loop.turn.takeEffects()
     }
 
     /// Runs what the call has deferred. Each step can cause the others.
     private func finishCall() {
-        repeat {
-            services.writer.runLocalWakeUps()
-            services.peers.flush()
-        } while services.fetcher.sendRequests() || services.writer.hasLocalWakeUps
+        LoopGuard.run {
+            repeat {
+                services.writer.runLocalWakeUps()
+                services.peers.flush()
+            } while services.fetcher.sendRequests() || services.writer.hasLocalWakeUps
+        }
         services.writer.postWakeUps()
     }
 }

@@ -28,8 +28,10 @@ package protocol TransactionalOffsets: AnyObject {
     /// False while the partition's shard is loading, when it would miss the marker.
     func acceptsMarkers(on partition: Partition) -> Bool
 
-    func markerAppended(
-        _ marker: WriteTxnMarkersRequest.WritableTxnMarker, to partition: Partition, end: Offset)
+    /// Ends the transaction in the shard, in the order in which the marker enters the log.
+    /// - Returns: to be called with the offset after the marker, or with nil if the log did not take it.
+    func apply(_ marker: WriteTxnMarkersRequest.WritableTxnMarker, to partition: Partition) -> (Offset?) ->
+        Void
 }
 
 extension Caller {

@@ -18,6 +18,8 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// Each record repeats its key.
     private static var keyBytesMax: Int { 4096 }
     private static var appendRetryMs: Int64 { 1000 }
+    /// Limits the records that wait for a hung disk.
+    private static var appendTimeoutMs: Int32 { 30_000 }
     private static var stalledCheckMs: Int64 { 500 }
     private static var metricsIntervalMs: Int64 { 10_000 }
 
@@ -140,19 +142,29 @@ package final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         guard isCurrent(shard) else { return }
         let records = shard.machine.takeRecords()
         if !records.isEmpty {
-            guard
-                let end = writer.append(
-                    records, to: shard.partition, in: shard.epoch, now: loop.turn.now.timestamp)
-            else {
-                return shards.unload(shard, reloadAfterMs: Self.appendRetryMs)
+            let (batches, keys) = (records.batches(at: loop.turn.now.timestamp), records.map(\.name))
+            let append = QueuedAppend(in: shard.epoch, timeoutMs: Self.appendTimeoutMs) {
+                shard.log.isCurrent ? batches : []
+            } completion: { [unowned self] appended in
+                // A batch is rejected if its producer was fenced after the coordinator's check.
+                guard appended.failure == nil, batches.allSatisfy({ $0.end != nil }),
+                    let end = batches.last?.end
+                else {
+                    return shards.unload(shard, reloadAfterMs: Self.appendRetryMs)
+                }
+                shard.noteAppend(upTo: end, keys: keys)
             }
-            shard.noteAppend(upTo: end, keys: records.map(\.name))
+            writer.append(append, to: shard.partition)
+            guard isCurrent(shard) else { return }
         }
         delegate.didFlush(shard)
         if let deadline = shard.machine.nextDeadline {
             nextDeadline = min(nextDeadline ?? deadline, deadline)
         }
     }
+
+    /// For a machine that has applied something that its log did not take.
+    package func reload(_ shard: Shard) { shards.reload(shard.log) }
 
     /// Sends the response once the state that it shows is committed.
     package func respond<Response>(_ reply: Reply<Response>, _ response: Response, after states: [ShardState])

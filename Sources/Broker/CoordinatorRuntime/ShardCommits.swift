@@ -26,6 +26,34 @@ final class ShardCommits {
     }
 
     func afterCommit(of states: [ShardState], timeoutMs: Int32?, completion: @escaping (ErrorCode?) -> Void) {
+        afterAppends(of: states, from: 0, timeoutMs: timeoutMs, completion: completion)
+    }
+
+    /// Records that wait for the disk have no offsets yet.
+    private func afterAppends(
+        of states: [ShardState], from start: Int, timeoutMs: Int32?,
+        completion: @escaping (ErrorCode?) -> Void
+    ) {
+        guard let index = states[start...].firstIndex(where: { writer.isAppending(to: $0.log.partition) })
+        else {
+            return awaitCommit(of: states, timeoutMs: timeoutMs, completion: completion)
+        }
+        let log = states[index].log
+        let barrier = QueuedAppend(in: log.epoch, timeoutMs: timeoutMs) {
+            []
+        } completion: { [unowned self] appended in
+            for state in states where !state.log.isStillLed { reload(state.log) }
+            guard appended.failure == nil, states.allSatisfy({ $0.log.isCurrent }) else {
+                return completion(log.isStillLed ? .coordinatorNotAvailable : .notCoordinator)
+            }
+            afterAppends(of: states, from: index + 1, timeoutMs: timeoutMs, completion: completion)
+        }
+        writer.append(barrier, to: log.partition)
+    }
+
+    private func awaitCommit(
+        of states: [ShardState], timeoutMs: Int32?, completion: @escaping (ErrorCode?) -> Void
+    ) {
         var pending: [(log: ShardLog, end: Offset)] = []
         for state in states {
             let end = state.log.end(of: state.key)

@@ -60,8 +60,16 @@ final class ShardTable<Machine: CoordinatorMachine> {
         guard !backingOff.contains(index), let reader = partition.reader else { return nil }
         let shard = Shard(partition, epoch: epoch, machine: delegate.makeMachine())
         shards[index] = shard
-        let load = CoordinatorLoad(reader, into: shard.machine)
-        loop.work.run(load) { [unowned self] in finish(load, of: shard) }
+        // The load must see what an earlier shard is still writing.
+        let barrier = QueuedAppend(timeoutMs: nil, isAlone: true) {
+            []
+        } completion: { [unowned self] appended in
+            guard appended.failure == nil else { return unload(shard, reloadAfterMs: Self.staleRetryMs) }
+            let load = CoordinatorLoad(reader, into: shard.machine)
+            loop.work.run(load, in: .maintenance(partition.disk)) { [unowned self] in finish(load, of: shard)
+            }
+        }
+        writer.append(barrier, to: partition)
         return nil
     }
 

@@ -39,13 +39,29 @@ package final class DescribeProducersHandler: APIHandler {
 
     @_optimize(none)
     package func handle(_ request: DescribeProducersRequest, _ reply: Reply<DescribeProducersResponse>) {
-        var response = Self.response(to: request, describe: describe)
+        // This may wait for a write, or open a closed log.
+        let topology = loop.topology
+        let disks = request.topics.flatMap { topic in
+            topic.partitionIndexes.compactMap { topology.topic(named: topic.name)?.partition($0)?.disk }
+        }
+        loop.work.run(in: WorkPlace(maintaining: disks)) {
+            Self.describe(request, in: topology)
+        } completion: {
+            reply.send($0)
+        }
+    }
+
+    @_optimize(none)
+    private static func describe(_ request: DescribeProducersRequest, in topology: Topology)
+        -> DescribeProducersResponse
+    {
+        var response = response(to: request) { describe($0, $1, in: topology, &$2) }
         for index in response.topics.indices where !response.topics[index].partitions.isEmpty {
             // The message contains the name, so only the first partition gets it.
             guard let problem = TopicName.problem(response.topics[index].name) else { continue }
             response.topics[index].partitions[0].errorMessage = problem
         }
-        reply.send(response)
+        return response
     }
 
     /// A partition may have many producers, so it is described once.
@@ -84,11 +100,12 @@ package final class DescribeProducersHandler: APIHandler {
         return response
     }
 
-    private func describe(
-        _ name: String, _ index: Int32, _ result: inout DescribeProducersResponse.PartitionResponse
+    private static func describe(
+        _ name: String, _ index: Int32, in topology: Topology,
+        _ result: inout DescribeProducersResponse.PartitionResponse
     ) {
-        guard let partition = loop.topology.topic(named: name)?.partition(index) else {
-            result.errorCode = loop.topology.error(forMissing: index, ofTopicNamed: name).rawValue
+        guard let partition = topology.topic(named: name)?.partition(index) else {
+            result.errorCode = topology.error(forMissing: index, ofTopicNamed: name).rawValue
             result.errorMessage = "This server does not host this topic-partition."
             return
         }

@@ -180,15 +180,17 @@ package final class GroupCoordinator: CoordinatorDelegate, TransactionalOffsets 
 
     package func acceptsMarkers(on partition: Partition) -> Bool { runtime.shard(of: partition) != nil }
 
-    package func markerAppended(
-        _ marker: WriteTxnMarkersRequest.WritableTxnMarker, to partition: Partition, end: Offset
-    ) {
+    package func apply(_ marker: WriteTxnMarkersRequest.WritableTxnMarker, to partition: Partition) -> (
+        Offset?
+    ) -> Void {
         // Otherwise the leader epoch has just changed, and the next load reads the marker.
-        guard let shard = runtime.shard(of: partition) else { return }
-        shard.noteAppend(upTo: end, keys: nil)
+        guard let shard = runtime.shard(of: partition) else { return { _ in } }
         shard.machine.replayEnd(of: marker.producerId, isCommit: marker.transactionResult)
         self[producersOf: shard].transactionEnded(
             marker.producerId, epoch: marker.producerEpoch, bumpsEpoch: marker.transactionVersion >= 2)
+        return { [unowned self] end in
+            if let end { shard.noteAppend(upTo: end, keys: nil) } else { runtime.reload(shard) }
+        }
     }
 }
 

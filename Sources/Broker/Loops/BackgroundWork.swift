@@ -9,6 +9,18 @@ package final class BackgroundWork {
         let completion: () -> Void
     }
 
+    private final class SingleStep<Value>: Work, @unchecked Sendable {
+        private let body: @Sendable () -> Value
+        private(set) var value: Value?
+
+        init(_ body: @escaping @Sendable () -> Value) { self.body = body }
+
+        func step() -> Bool {
+            value = body()
+            return false
+        }
+    }
+
     private let loop: LoopID
     private let turn: LoopTurn
     private var pending: [ObjectIdentifier: Pending] = [:]
@@ -22,7 +34,8 @@ package final class BackgroundWork {
     /// - Parameter connection: if it closes first, the work is dropped and `completion` is not called.
     @inline(never)
     package func run(
-        _ work: any Work, for connection: BrokerConnection? = nil, completion: @escaping () -> Void
+        _ work: any Work, in place: WorkPlace = .shared, for connection: BrokerConnection? = nil,
+        completion: @escaping () -> Void
     ) {
         if connection?.isClosed == true { return }
         let key = ObjectIdentifier(work)
@@ -30,7 +43,15 @@ package final class BackgroundWork {
             Pending(work: work, connection: connection?.id, completion: completion), forKey: key)
         invariant(previous == nil, "\(type(of: work)) is already running")
         if let connection { byConnection[connection.id, default: []].append(key) }
-        turn.emit(.work(WorkRequest(work, for: connection?.workClient, loop: loop)))
+        turn.emit(.work(WorkRequest(work, for: connection?.workClient, loop: loop, in: place)))
+    }
+
+    /// For work of a single step.
+    package func run<Value>(
+        in place: WorkPlace, _ body: @escaping @Sendable () -> Value, completion: @escaping (Value) -> Void
+    ) {
+        let work = SingleStep(body)
+        run(work, in: place) { work.value.map(completion) }
     }
 
     package func finished(_ work: any Work) {

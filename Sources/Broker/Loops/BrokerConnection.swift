@@ -35,7 +35,7 @@ package final class BrokerConnection {
     /// False while the peer owes us (it sends requests faster than it takes answers), and while its next request must
     /// wait for those before it. The host then reads no more.
     package var wantsRead: Bool {
-        !isClosing && output.byteCount + bytesAtPeers < outputMax && nextRequest - nextReply < Self.requestsInFlightMax
+        !isClosing && output.byteCount + bytesAtPeers < outputMax && bytesAtDisks < Self.bytesAtDisksMax && nextRequest - nextReply < Self.requestsInFlightMax
             && throttledUntil == nil && !isPaused && !isHeld && !awaitsTurn
     }
     /// Not read before that point: the peer was told so by `throttle_time_ms` (KIP-219).
@@ -48,6 +48,10 @@ package final class BrokerConnection {
     package private(set) lazy var workClient = WorkClient()
     /// Of its requests, copied for the partitions' leaders and not answered by them.
     package var bytesAtPeers = 0
+    /// Of its requests, copied to wait for a disk or for the verification of their transaction.
+    package var bytesAtDisks = 0
+    /// Lets the next large request be read while one is written.
+    private static let bytesAtDisksMax = 2 << 20
     private var nextRequest: UInt64 = 0
     private var nextReply: UInt64 = 0
     private var early: [UInt64: OutputQueue] = [:]
@@ -89,7 +93,7 @@ package final class BrokerConnection {
     }
 
     /// A request of it waits, or is at another loop, broker or in the pool, which have its contents.
-    package var hasRequestElsewhere: Bool { hasRepliesOutstanding && !isOverlapping || bytesAtPeers > 0 }
+    package var hasRequestElsewhere: Bool { hasRepliesOutstanding && !isOverlapping || bytesAtPeers + bytesAtDisks > 0 }
 
     /// A Produce request is not in the log yet: those behind it must not overtake it.
     package func beginAlone() { isOverlapping = false }

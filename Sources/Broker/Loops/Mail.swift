@@ -77,6 +77,7 @@ package enum ControlMessage: Sendable {
     case replicaCorrupt(Partition)
     /// A disk's journal needs room soon.
     case journalFills(BrokerDisk)
+    case journalFailed(BrokerDisk, DiskError)
     case tailFull(UnwrittenTails.Entry)
     case tailBudgetLow
     /// The broker stops soon: others are to lead what it leads.

@@ -20,13 +20,39 @@ package final class WorkClient: Sendable {
     func leave() { isGone.store(true, ordering: .relaxed) }
 }
 
+/// Which threads run a piece of work. Each log directory has its own, so that a hung disk delays no other.
+package enum WorkPlace: Sendable {
+    case shared
+    /// Background work and reads.
+    case maintenance(BrokerDisk)
+    /// What commits wait for.
+    case appends(BrokerDisk)
+
+    /// A data loop has at most this many pieces of work in `appends` of one directory.
+    package static let appendsPerLoopMax = 5
+
+    /// Work on several directories must not tie up the threads of one while it waits for another.
+    package init(maintaining disks: [BrokerDisk]) {
+        self = disks.first.flatMap { first in disks.allSatisfy { $0 === first } ? .maintenance(first) : nil } ?? .shared
+    }
+
+    package var disk: BrokerDisk? {
+        switch self {
+        case .shared: nil
+        case .maintenance(let disk), .appends(let disk): disk
+        }
+    }
+}
+
 package struct WorkRequest: Sendable {
+    package let place: WorkPlace
     package let work: any Work
     /// Nil: the broker's own, which nobody gives up.
     package let client: WorkClient?
     package let loop: LoopID
 
-    package init(_ work: any Work, for client: WorkClient?, loop: LoopID) {
+    package init(_ work: any Work, for client: WorkClient?, loop: LoopID, in place: WorkPlace = .shared) {
+        self.place = place
         self.work = work
         self.client = client
         self.loop = loop

@@ -23,6 +23,7 @@ package final class BrokerDisk: Sendable {
     package let savedTails: SavedTails?
     /// Nil if the directory could not be opened.
     package let closedLogs: ClosedLogTable?
+    package let preallocations: Preallocations
     package let unopenable = UnopenableLogs()
     package let journalSyncs = JournalSyncTimes()
     package let fsyncs = FsyncActivity()
@@ -40,8 +41,9 @@ package final class BrokerDisk: Sendable {
 
     package init(
         disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil, tailBudget: TailBudget? = nil,
-        closedLogs: ClosedLogTable? = nil
+        closedLogs: ClosedLogTable? = nil, space: ReservedSpace? = nil
     ) {
+        preallocations = Preallocations(space)
         self.closedLogs = closedLogs
         tails = UnwrittenTails(budget: tailBudget ?? TailBudget(bytesMax: 0))
         self.savedTails = savedTails

@@ -34,13 +34,18 @@ extension Partition {
         /// for half a second.
         private static let unsyncedBytesMax = 32 << 20
 
+        fileprivate func isSyncDue(isAwaited: Bool) -> Bool {
+            !isSyncing && (isAwaited || owesCheckpoint || unsyncedBytes >= Self.unsyncedBytesMax)
+        }
+
+        fileprivate var beginsSyncInMemory: Bool { !owesCheckpoint && log?.beginsSyncInMemory != false }
+
         /// - Parameter isAwaited: whether someone waits for records that are not in the journal.
         fileprivate mutating func nextSync(
             of partition: Partition, loop: LoopID, isAwaited: Bool, checkpoint: Bool = false
         ) throws(DiskError) -> SyncRequest? {
             if checkpoint, log != nil { owesCheckpoint = true }
-            guard let log, !isSyncing else { return nil }
-            guard isAwaited || owesCheckpoint || unsyncedBytes >= Self.unsyncedBytesMax else { return nil }
+            guard let log, isSyncDue(isAwaited: isAwaited) else { return nil }
             defer { owesCheckpoint = false }
             guard var sync = try beginSync(of: log) else { return nil }
             sync.delaysCommits = isAwaited && isReplicating && loop != .control
@@ -56,11 +61,32 @@ extension Partition {
                 do throws(DiskError) {
                     return try log.beginSync(checkpoint: true)
                 } catch {
-                    guard error.isResourceShortage else { throw error }
+                    guard error.isResourceShortage || error.isReadError else { throw error }
                 }
             }
             return try log.beginSync()
         }
+    }
+
+    /// Waits for the lock, whose holder may be waiting for the disk.
+    func withFiles<Value: Sendable, Thrown>(_ body: (inout Files) throws(Thrown) -> Value) throws(Thrown) -> Value {
+        LoopGuard.willBlock("the lock of \(id)")
+        return try files.withLock { files throws(Thrown) in try body(&files) }
+    }
+
+    /// Runs a blocking append, and repeats it if preallocated blocks were in its way.
+    func appendReleasingSpace(_ append: (inout Files) -> Appended?) -> Appended {
+        func attempt() -> Appended {
+            withFiles { files in
+                guard let appended = append(&files) else { invariantFailed("a blocking append to \(id) was deferred") }
+                if files.log?.hasPreallocation == true { disk.preallocations.add(self) }
+                return appended
+            }
+        }
+        let appended = attempt()
+        guard appended.failure?.diskError?.reason == .noSpace else { return appended }
+        do { try disk.preallocations.releaseAll() } catch { return Appended(failure: Self.failure(of: error, id)) }
+        return attempt()
     }
 
     // MARK: - Produce
@@ -71,6 +97,8 @@ extension Partition {
         /// The journal's write that will hold the burst; nil where the files are synced instead.
         package var journalWrite: UInt64?
         package var sync: SyncRequest?
+        /// An fsync is due that cannot begin without file I/O. The caller must have `requestSync` called.
+        package var needsSync = false
         package var writeBack: FileRange?
         /// A tail that has grown large enough for its write.
         package var fullTail: UnwrittenTails.Entry?
@@ -85,6 +113,8 @@ extension Partition {
         package var isPartial = false
         /// The partition was taken offline during the write.
         var wentOffline = false
+
+        package init(failure: Failure? = nil) { self.failure = failure }
     }
 
     /// Why nothing may be written here now, whatever it is.
@@ -101,29 +131,52 @@ extension Partition {
         }
     }
 
-    /// Appends a burst of batches with one write. `loop` is woken when the high watermark moves, if it `awaits` that.
+    /// Appends a burst of batches with one write, which blocks. `loop` is woken when the high watermark moves, if it `awaits` that.
     /// - Parameter expected: they make sense in that leadership alone.
-    package func append(_ items: inout [AppendItem], in expected: LeaderEpoch? = nil, awaits: Bool, loop: LoopID, now: Timestamp) -> Appended {
-        files.withLock { files in
-            // `become` takes the same lock first: only `takeOffline` changes the role while records are written.
-            let (refusal, epoch) = standing.withLock { ($0.refusalToWrite(id), $0.leaderEpoch) }
-            if let refusal { return Appended(failure: refusal) }
-            if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "the leader of \(id) has changed")) }
-            if let failure = storage.open(&files) { return Appended(failure: failure) }
-            guard let log = files.log else { invariantFailed("the leader replica of \(id) has no log") }
-            let before = LogEnd(log)
-            let mayBuffer = awaits && !items.contains { $0.skipsCommit }
-            let budget = mayBuffer ? tailBudget(files, log, byteCount: items.reduce(0) { $0 + $1.bytes.count }) : nil
-            do throws(DiskError) {
-                try log.append(&items, leaderEpoch: epoch, budget: budget, now: now)
-            } catch {
-                return Appended(failure: Self.failure(of: error, id))
-            }
-            var result = appended(&files, log, since: before, awaits: awaits, loop: loop)
-            // Waiters were woken when it went offline; one that registered now would wait for its timeout.
-            if result.wentOffline, result.failure == nil { result.failure = standing.withLock { $0.refusal(id) } }
-            return result
+    /// - Parameter isCancelled: asked once the lock is held.
+    package func append(
+        _ items: inout [AppendItem], in expected: LeaderEpoch? = nil, awaits: Bool, loop: LoopID, now: Timestamp, isCancelled: () -> Bool = { false }
+    ) -> Appended {
+        appendReleasingSpace { files in
+            if isCancelled() { return Appended(failure: Failure(code: .requestTimedOut, message: "the append to \(id) was cancelled")) }
+            return append(&items, in: expected, awaits: awaits, loop: loop, now: now, &files, mayWait: true)
         }
+    }
+
+    /// The same for an event loop.
+    /// - Returns: nil, with nothing changed, if the append needs file I/O or the lock is taken.
+    package func appendInMemory(_ items: inout [AppendItem], in expected: LeaderEpoch?, awaits: Bool, loop: LoopID, now: Timestamp) -> Appended? {
+        files.withLockIfAvailable { append(&items, in: expected, awaits: awaits, loop: loop, now: now, &$0, mayWait: false) } ?? nil
+    }
+
+    private func append(
+        _ items: inout [AppendItem], in expected: LeaderEpoch?, awaits: Bool, loop: LoopID, now: Timestamp, _ files: inout Files, mayWait: Bool
+    ) -> Appended? {
+        // `become` takes the same lock first: only `takeOffline` changes the role while records are written.
+        let (refusal, epoch) = standing.withLock { ($0.refusalToWrite(id), $0.leaderEpoch) }
+        if let refusal { return Appended(failure: refusal) }
+        if let expected, expected != epoch { return Appended(failure: Failure(code: .notLeaderOrFollower, message: "the leader of \(id) has changed")) }
+        if mayWait, let failure = storage.open(&files) { return Appended(failure: failure) }
+        guard let log = files.log else { return nil }
+        let before = LogEnd(log)
+        let mayBuffer = awaits && !items.contains { $0.skipsCommit }
+        let budget = mayBuffer ? tailBudget(files, log, byteCount: items.reduce(0) { $0 + $1.bytes.count }) : nil
+        guard let target = Self.target(budget, mayWait: mayWait, fits: { log.fitsInTail(items, $0, now: now) }) else { return nil }
+        do throws(DiskError) {
+            try log.append(&items, leaderEpoch: epoch, to: target, now: now)
+        } catch {
+            return Appended(failure: Self.failure(of: error, id))
+        }
+        var result = appended(&files, log, since: before, awaits: awaits, loop: loop, mayWait: mayWait)
+        // Waiters were woken when it went offline; one that registered now would wait for its timeout.
+        if result.wentOffline, result.failure == nil { result.failure = standing.withLock { $0.refusal(id) } }
+        return result
+    }
+
+    /// Nil if the append needs file I/O, and may not wait.
+    static func target(_ budget: TailBudget?, mayWait: Bool, fits: (TailBudget) -> Bool) -> AppendTarget? {
+        if mayWait { return budget.map(AppendTarget.tailIfPossible) ?? .file }
+        return budget.flatMap { fits($0) ? .tail($0) : nil }
     }
 
     struct LogEnd {
@@ -134,7 +187,7 @@ extension Partition {
     }
 
     /// The log has grown: sees to it that the new records become durable.
-    func appended(_ files: inout Files, _ log: Log, since before: LogEnd, awaits: Bool, isUrgent: Bool = true, loop: LoopID) -> Appended {
+    func appended(_ files: inout Files, _ log: Log, since before: LogEnd, awaits: Bool, isUrgent: Bool = true, loop: LoopID, mayWait: Bool) -> Appended {
         let end = log.endOffset
         let hasGrown = end > before.offset
         let byteCount = log.writtenBytes
@@ -175,6 +228,10 @@ extension Partition {
             if isUrgent, isContinuous { return result }
         }
         if result.journalWrite == nil { files.unsyncedBytes += Int(max(0, log.sizeBytes - before.sizeBytes)) }
+        guard mayWait else {
+            result.needsSync = files.isSyncDue(isAwaited: true)
+            return result
+        }
         do throws(DiskError) {
             result.sync = try files.nextSync(of: self, loop: loop, isAwaited: isUrgent && !files.writeCaching)
         } catch {
@@ -230,7 +287,15 @@ extension Partition {
 
     /// A sync asked for in `loop` is done; what came in meanwhile is the next.
     package func syncCompleted(_ sync: LogSync, loop: LoopID) -> Synced {
-        files.withLock { complete(sync, &$0, nextIn: loop) }
+        withFiles { complete(sync, &$0, nextIn: loop) }
+    }
+
+    /// The same for an event loop.
+    /// - Returns: nil, with nothing changed, if it needs file I/O or the lock is taken.
+    package func syncCompletedInMemory(_ sync: LogSync, loop: LoopID) -> Synced? {
+        files.withLockIfAvailable { files in
+            files.beginsSyncInMemory && files.log?.completesSyncInMemory != false ? complete(sync, &files, nextIn: loop) : nil
+        } ?? nil
     }
 
     /// A step of an fsync that the control loop drives. Both may write small files.
@@ -286,7 +351,7 @@ extension Partition {
     /// Asks for a sync of all that is there, whatever the topic's settings (flush.ms, checkpoints, the end of write caching).
     /// With `checkpoint` the indexes too, so that recovery need not look below; if a sync is under way, with the next.
     package func requestSync(loop: LoopID, checkpoint: Bool = false) throws(DiskError) -> SyncRequest? {
-        let result: Result<SyncRequest?, DiskError> = files.withLock { files in
+        let result: Result<SyncRequest?, DiskError> = withFiles { files in
             dropLogIfOffline(&files)
             do throws(DiskError) {
                 return .success(try files.nextSync(of: self, loop: loop, isAwaited: true, checkpoint: checkpoint))
@@ -304,7 +369,7 @@ extension Partition {
     func withLog<Result: Sendable>(
         _ body: (Log, _ highWatermark: Offset) throws(LogError) -> Result
     ) throws(Failure) -> Result {
-        let outcome: Swift.Result<Result, Failure> = files.withLock { files in
+        let outcome: Swift.Result<Result, Failure> = withFiles { files in
             dropLogIfOffline(&files)
             if let failure = storage.open(&files) { return .failure(failure) }
             guard let log = files.log else {

@@ -11,12 +11,17 @@ extension Partition {
         package let leader: BrokerID
         package let leaderEpoch: LeaderEpoch
         /// The offset of the next record that it lacks.
-        package let end: Offset
+        package var end: Offset
         package let durable: Offset
         package let startOffset: Offset
         /// In which epoch its last record was written.
         package let lastEpoch: LeaderEpoch
         package let removals: RemovalHistory
+        let needsCopy: Bool
+
+        /// A log that must be copied again names an offset that no leader has. The leader then does not count it as caught up,
+        /// and responds with the end of their common history.
+        package var fetchOffset: Offset { needsCopy ? Offset(.max / 2) : end }
     }
 
     /// The data loop that fetches this partition from `leader`.
@@ -58,32 +63,52 @@ extension Partition {
 
     /// Appends what the leader of `epoch` sent, as it is. `loop` is woken when it is on stable storage.
     /// - Parameter catchesUp: nobody waits for it: it goes to the disk in large pieces, and not by the journal, which others need.
+    /// - Parameter logEnd: fails the append if the log ends elsewhere, because an earlier one has failed.
     package func append(
-        fetched records: UnsafeRawBufferPointer, epoch: LeaderEpoch, highWatermark: Offset, catchesUp: Bool = false, loop: LoopID, now: Timestamp
+        fetched records: UnsafeRawBufferPointer, at logEnd: Offset? = nil, epoch: LeaderEpoch, highWatermark: Offset, catchesUp: Bool = false,
+        loop: LoopID, now: Timestamp
     ) -> Appended {
+        appendReleasingSpace { files in
+            if let logEnd, logEnd != self.logEnd {
+                return Appended(failure: Failure(code: .offsetOutOfRange, message: "\(id) no longer ends at offset \(logEnd)"))
+            }
+            return append(fetched: records, epoch, highWatermark, catchesUp: catchesUp, loop, now, &files, mayWait: true)
+        }
+    }
+
+    /// The same for an event loop.
+    /// - Returns: nil, with nothing changed, if the append needs file I/O or the lock is taken.
+    package func appendInMemory(fetched records: UnsafeRawBufferPointer, epoch: LeaderEpoch, highWatermark: Offset, loop: LoopID, now: Timestamp) -> Appended? {
+        files.withLockIfAvailable { append(fetched: records, epoch, highWatermark, catchesUp: false, loop, now, &$0, mayWait: false) } ?? nil
+    }
+
+    private func append(
+        fetched records: UnsafeRawBufferPointer, _ epoch: LeaderEpoch, _ highWatermark: Offset, catchesUp: Bool, _ loop: LoopID, _ now: Timestamp,
+        _ files: inout Files, mayWait: Bool
+    ) -> Appended? {
         if let repaired = repairingEmptyBatches(in: records) {
-            return repaired.withUnsafeBytes { append(fetched: $0, epoch: epoch, highWatermark: highWatermark, catchesUp: catchesUp, loop: loop, now: now) }
+            return repaired.withUnsafeBytes { append(fetched: $0, epoch, highWatermark, catchesUp: catchesUp, loop, now, &files, mayWait: mayWait) }
         }
-        return files.withLock { files in
-            if let failure = storage.open(&files) { return Appended(failure: failure) }
-            guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else {
-                return Appended(failure: Failure(code: .fencedLeaderEpoch, message: "the leader of \(id) has changed"))
-            }
-            let before = LogEnd(log)
-            let byteCount: Int
-            do throws(LogError) {
-                let budget = catchesUp ? nil : tailBudget(files, log, byteCount: records.count)
-                byteCount = try log.appendAsFollower(records, budget: budget, now: now).byteCount
-            } catch {
-                return Appended(failure: Self.failure(of: error, id))
-            }
-            let end = log.endOffset
-            let readers = standing.withLock { $0.follow(highWatermark: highWatermark, logEnd: end) }
-            var result = appended(&files, log, since: before, awaits: true, isUrgent: !catchesUp, loop: loop)
-            result.wake |= readers
-            result.isPartial = byteCount < records.count
-            return result
+        if files.closed != nil, !mayWait { return nil }
+        if let failure = storage.open(&files) { return Appended(failure: failure) }
+        guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else {
+            return Appended(failure: Failure(code: .fencedLeaderEpoch, message: "the leader of \(id) has changed"))
         }
+        let budget = catchesUp ? nil : tailBudget(files, log, byteCount: records.count)
+        guard let target = Self.target(budget, mayWait: mayWait, fits: { log.fitsInTail(fetched: records, $0, now: now) }) else { return nil }
+        let before = LogEnd(log)
+        let byteCount: Int
+        do throws(LogError) {
+            byteCount = try log.appendAsFollower(records, to: target, now: now).byteCount
+        } catch {
+            return Appended(failure: Self.failure(of: error, id))
+        }
+        let end = log.endOffset
+        let readers = standing.withLock { $0.follow(highWatermark: highWatermark, logEnd: end) }
+        var result = appended(&files, log, since: before, awaits: true, isUrgent: !catchesUp, loop: loop, mayWait: mayWait)
+        result.wake |= readers
+        result.isPartial = byteCount < records.count
+        return result
     }
 
     /// The leader of `epoch` says how far the log is committed.
@@ -148,7 +173,7 @@ extension Partition {
     package func adjust(
         _ adjustment: Adjustment, epoch: LeaderEpoch, keepsCommitted: Bool, now: Timestamp
     ) throws(Failure) -> Adjusted? {
-        let outcome: Result<Adjusted?, Failure> = files.withLock { files in
+        let outcome: Result<Adjusted?, Failure> = withFiles { files in
             if let failure = storage.open(&files) { return .failure(failure) }
             guard standing.withLock({ $0.isFollowing(epoch) }), let log = files.log else { return .success(nil) }
             defer { noteChange() }
@@ -177,14 +202,8 @@ extension Partition {
             do throws(LogError) {
                 switch adjustment {
                 case .cut(let end, let epoch):
-                    var offset = Self.commonEnd(log, epoch, end)
-                    // The lost records may have superseded earlier ones, which the leader still has and compaction has removed here.
-                    if truncation?.isUnclean == true, case let whole = try log.uncompactedEnd(atMost: offset), whole < offset,
-                        standing.withLock({ $0.giveUpLog() })
-                    {
-                        offset = whole
-                    }
-                    try log.truncate(to: offset, now: now)
+                    let isCopied = standing.withLock { $0.needsCopy && $0.giveUpLog() }
+                    try log.truncate(to: min(Self.commonEnd(log, epoch, end), isCopied ? start : end), now: now)
                 case .beginAnew(let start): try log.truncateFully(startAt: start, now: now)
                 case .beginAt(let start): try log.deleteRecordsDurably(before: min(start, log.endOffset), now: now)
                 case .resume(let producers): if end <= producers.offset { try log.resume(after: producers, now: now) }
@@ -198,6 +217,7 @@ extension Partition {
             }
             let wake = standing.withLock { standing in
                 standing.endMoved(from: end, of: log)
+                if log.endOffset <= log.startOffset { standing.needsCopy = false }
                 return standing.startMoved(to: log.startOffset)
             }
             return .success(
@@ -257,6 +277,7 @@ extension Partition.Standing {
         let history = reader.history
         return Partition.Place(
             leader: leader, leaderEpoch: leaderEpoch, end: history.endOffset, durable: durable.value,
-            startOffset: max(reader.startOffset, tier.leaderStart), lastEpoch: history.latestEpoch ?? .unknown, removals: history.removals)
+            startOffset: max(reader.startOffset, tier.leaderStart), lastEpoch: history.latestEpoch ?? .unknown, removals: history.removals,
+            needsCopy: needsCopy)
     }
 }

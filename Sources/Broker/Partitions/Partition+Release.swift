@@ -37,12 +37,13 @@ extension Partition {
     /// Another has its log now, and all of it in files.
     package func hasLeft() { standing.withLock { $0.isLeaving = false } }
 
-    /// - Returns: nil when it is offline, or while a write is in progress.
+    /// - Returns: nil when it is offline or its log is closed, or while a write is in progress.
     package func release(_ reason: String) -> Released? {
         defer { noteChange() }
         let released = files.withLockIfAvailable { files -> Released? in
-            guard offlineReason == nil, storage.open(&files) == nil, let log = files.log else { return nil }
+            guard offlineReason == nil, let log = files.log else { return nil }
             files.log = nil
+            disk.preallocations.remove(self)
             return standing.withLock { standing in
                 let before = standing
                 standing.isLeaving = true

@@ -29,6 +29,9 @@ extension Partition {
         private(set) var isInSync = false
         /// The leader epoch of the latest unclean election.
         private(set) var uncleanEpoch: LeaderEpoch?
+        /// The log is compacted, and older than the latest unclean election. Either it or the leader's may lack records
+        /// that were superseded only by lost ones, so it must be copied again.
+        var needsCopy = false
         /// The leader epoch of the latest election that could not rule out a rolled-back disk.
         private(set) var unverifiedEpoch: LeaderEpoch?
         /// Everything below is committed, as far as this replica knows.
@@ -57,6 +60,8 @@ extension Partition {
         var toldReplicatedOffset: Offset = 0
         /// The broker's metadata is stale, so the replica serves nothing, whatever its role.
         private(set) var isSuspended = false
+        /// Another broker leads, but the role cannot change before a write has ended.
+        private var hasResigned = false
         /// The control loop checks the ISR for stalls.
         var isWatched = false
         var tier = TierState()
@@ -80,7 +85,7 @@ extension Partition {
         var isUnsettled: Bool { replicas?.isUnsettled ?? false }
 
         var lagMax: Int64 { replicas?.lagMax ?? 0 }
-        var isLed: Bool { role == .leader && !isSuspended }
+        var isLed: Bool { role == .leader && !isSuspended && !hasResigned }
         func isFollower(_ id: BrokerID) -> Bool { replicas?.isFollower(id) ?? false }
         func haveAllDeleted(below start: Offset) -> Bool? { replicas?.haveAllDeleted(below: start) }
         var isBehindItsPast: Bool { replicas?.isBehindItsPast ?? false }
@@ -88,14 +93,20 @@ extension Partition {
 
         // MARK: - Changes of the part; each returns the loops to wake
 
-        mutating func become(_ state: PartitionState, on broker: BrokerID, logEnd: Offset) -> UInt64 {
+        mutating func become(_ state: PartitionState, on broker: BrokerID, logEnd: Offset, isCompacted: Bool = false) -> UInt64 {
             guard offlineReason == nil, state.partitionEpoch > partitionEpoch else { return 0 }
             partitionEpoch = state.partitionEpoch
             own = broker
+            if state.leaderEpoch > leaderEpoch { hasResigned = false }
             proposalInFlight = nil
             let wasInSync = isInSync
             isInSync = state.isr.contains(broker)
             if isInSync { hasBeenInSync = true }
+            if let epoch = state.uncleanEpoch, epoch != uncleanEpoch {
+                needsCopy = isCompacted && reader.map { $0.startOffset < logEnd && $0.history.latestEpoch ?? .unknown < epoch } == true
+            }
+            // It has been in the ISR since that election.
+            if isInSync || state.eligibleLeaders.contains(broker) { needsCopy = false }
             (uncleanEpoch, unverifiedEpoch) = (state.uncleanEpoch, state.unverifiedEpoch)
             let isNewTerm = state.leaderEpoch > leaderEpoch
             leaderEpoch = max(leaderEpoch, state.leaderEpoch)
@@ -120,6 +131,12 @@ extension Partition {
                     inSyncMin: inSyncMin, startOffset: reader?.startOffset ?? 0)
             }
             return applyISR(of: state)
+        }
+
+        mutating func resignIfDeposed(by state: PartitionState) -> UInt64 {
+            guard role == .leader, state.leaderEpoch > leaderEpoch, state.leader != own else { return 0 }
+            hasResigned = true
+            return takeWaiting() | takeGrowthLoops()
         }
 
         private mutating func applyISR(of state: PartitionState) -> UInt64 {
@@ -294,6 +311,7 @@ extension Partition {
                 return Failure(
                     code: .notLeaderOrFollower,
                     message: leader == .none ? "\(id) has no leader" : "broker \(leader) leads \(id)")
+            case .leader where hasResigned: return Failure(code: .notLeaderOrFollower, message: "the leader of \(id) has changed")
             case .leader: return wrongEpoch(epoch, id)
             }
         }

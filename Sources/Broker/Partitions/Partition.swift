@@ -81,6 +81,10 @@ package final class Partition: Sendable {
         package let message: String
         /// Set when the machine failed: its policy is the control loop's.
         package var diskError: DiskError?
+
+        package init(code: ErrorCode, message: String, diskError: DiskError? = nil) {
+            (self.code, self.message, self.diskError) = (code, message, diskError)
+        }
     }
 
     // MARK: - Its part
@@ -92,12 +96,17 @@ package final class Partition: Sendable {
     package func become(_ state: PartitionState, on broker: BrokerID) -> UInt64? {
         let wake: UInt64?? = files.withLockIfAvailable { files in
             guard let end = files.log?.endOffset ?? files.closed?.summary.endOffset else { return 0 }
-            return standing.withLock { $0.become(state, on: broker, logEnd: end) }
+            let isCompacted = files.log?.mayBeCompacted ?? false
+            return standing.withLock { $0.become(state, on: broker, logEnd: end, isCompacted: isCompacted) }
         }
         guard case .some(let wake?) = wake else { return nil }
         noteChange()
         return wake
     }
+
+    /// For a state that `become` could not apply yet. If it names another leader, clients are sent there at once.
+    /// - Returns: the loops to wake.
+    package func resignIfDeposed(by state: PartitionState) -> UInt64 { standing.withLock { $0.resignIfDeposed(by: state) } }
 
     /// Its disk failed, or it is deleted: no more of it from here on.
     /// - Parameter code: what clients are told: where others have it now they are to ask those.
@@ -109,6 +118,7 @@ package final class Partition: Sendable {
             return (standing.takeOffline(reason, code), wasOnline)
         }
         _ = detachLog()
+        disk.preallocations.remove(self)
         return result
     }
 

@@ -35,8 +35,9 @@ package struct PartitionStorage {
         return try partition.withLog { log, _ in log.producers }
     }
 
-    package func isFenced(_ producerID: Int64, epoch: Int16) throws(Failure) -> Bool {
-        try partition.withLog { log, _ in log.isFenced(producerID, epoch: epoch) }
+    /// Does not wait. Nil if the log is closed or being written.
+    package func isFenced(_ producerID: Int64, epoch: Int16) -> Bool? {
+        partition.files.withLockIfAvailable { $0.log?.isFenced(producerID, epoch: epoch) } ?? nil
     }
 
     // MARK: - Maintenance
@@ -68,7 +69,7 @@ package struct PartitionStorage {
     private var closesLogs: Bool { partition.disk.closedLogs?.isEnabled == true }
 
     private func ifClosed<Value: Sendable>(_ body: (ClosedLog, _ highWatermark: Offset) -> Value) -> Value? {
-        partition.files.withLock { files in
+        partition.withFiles { files in
             guard let closed = files.closed, partition.offlineReason == nil else { return nil }
             return body(closed, partition.highWatermark)
         }
@@ -99,6 +100,7 @@ package struct PartitionStorage {
             else { return try log.releaseIfIdle() }
             files.log = nil
             files.closed = closed
+            partition.disk.preallocations.remove(partition)
             partition.noteChange()
         }
     }
@@ -127,6 +129,8 @@ package struct PartitionStorage {
             guard start >= 0, start <= highWatermark else {
                 throw .offsetOutOfRange(requested: start, start: log.startOffset, end: highWatermark)
             }
+            // Otherwise the active segment would keep its space until the next roll.
+            if partition.disk.standing == .full { _ = try log.evict(before: start, now: now) }
             return try log.deleteRecords(before: start, now: now)
         }
     }
@@ -160,7 +164,7 @@ package struct PartitionStorage {
                 now: scope.time, highWatermark: scope.appliesPolicy ? highWatermark : log.startOffset,
                 expiryEnd: scope.expiryEnd)
             log.expireProducers(now: scope.time)
-            _ = try log.removeDeletedFiles(now: now)
+            _ = try log.removeDeletedFiles(now: now, isUrgent: partition.disk.standing == .full)
             return (
                 deleted, log.startOffset,
                 LogStatus(
@@ -212,7 +216,7 @@ package struct PartitionStorage {
 extension Partition: LogOwner {
     /// After corruption, the reader's client looks for another leader.
     package func openLog() throws(LogError) {
-        if let failure = files.withLock({ storage.open(&$0) }) {
+        if let failure = withFiles({ storage.open(&$0) }) {
             throw failure.diskError.map(LogError.disk) ?? .stale
         }
     }

@@ -75,7 +75,7 @@ extension SyncOwner {
     private var measured: BrokerDisk? {
         switch self {
         case .journal(let disk, _): disk
-        case .partition(let partition, _): partition.disk.journal == nil ? partition.disk : nil
+        case .partition(let partition, _): partition.disk.journal?.isAbandoned ?? true ? partition.disk : nil
         case .journalGrowth, .metadataLog, .snapshot: nil
         }
     }

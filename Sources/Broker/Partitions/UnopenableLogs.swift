@@ -2,11 +2,11 @@ package import CommitLog
 import Synchronization
 import Vocabulary
 
-/// A disk's closed logs that failed to open, until the control loop handles that.
+/// A disk's logs that failed to open or to be read, until the control loop handles that.
 package final class UnopenableLogs: Sendable {
     private let logs: Mutex<[(partition: Partition, error: LogError)]> = Mutex([])
 
-    func add(_ partition: Partition, _ error: LogError) {
+    package func add(_ partition: Partition, _ error: LogError) {
         logs.withLock { logs in
             if !logs.contains(where: { $0.partition === partition }) { logs.append((partition, error)) }
         }

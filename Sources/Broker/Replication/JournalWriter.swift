@@ -45,7 +45,7 @@ final class JournalWriter {
     /// - Returns: the last durable write, if this loop waits for it.
     func written(_ disk: BrokerDisk, _ ticket: Journal.Ticket, _ error: DiskError?) -> UInt64? {
         if let error {
-            loop.diskFailed(disk, error)
+            loop.post(.control(.journalFailed(disk, error)))
             return nil
         }
         let (upTo, waiting) = journal(of: disk).ended(ticket, now: loop.now)
@@ -74,7 +74,7 @@ final class JournalWriter {
     func grew(_ disk: BrokerDisk, by write: DurableWrite, _ error: DiskError?) {
         guard let error else { return journal(of: disk).grew(by: write) }
         journal(of: disk).cannotGrow()
-        if error.reason != .noSpace { loop.diskFailed(disk, error) }
+        if error.reason != .noSpace { loop.post(.control(.journalFailed(disk, error))) }
     }
 
     private func write(_ disk: BrokerDisk) {

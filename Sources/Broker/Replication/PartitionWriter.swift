@@ -1,4 +1,5 @@
 package import CommitLog
+import Journal
 import Loops
 package import Partitions
 import Ports
@@ -20,6 +21,8 @@ extension PartitionObserver {
 
 /// A data loop's only way to write to a partition: it appends, starts the fsync, reports disk failures, waits
 /// for the commit and wakes the readers on all loops.
+///
+/// The loop itself only appends to memory. Whatever needs file I/O goes through the `DiskQueue` of its directory.
 ///
 /// Wake-ups are deferred to the end of the host's call. No waiter runs inside an append, and a follower gets
 /// everything from one call in one response.
@@ -50,9 +53,13 @@ package final class PartitionWriter {
 
     private struct Observer { unowned let value: any PartitionObserver }
 
+    private static let syncRetryMs: Int64 = 1000
+
     private let loop: LoopEnvironment
     private let commits: CommitWaits
     private let journals: JournalWriter
+    private lazy var appends: AppendQueues = AppendQueues(loop: loop, writer: self)
+    private var diskQueues: [DiskQueue] = []
     private var observers: [Observer] = []
     private var advanced: WakeUps = WakeUps()
     private var grown: WakeUps = WakeUps()
@@ -69,33 +76,38 @@ package final class PartitionWriter {
 
     // MARK: - Appending
 
-    /// Appends batches to a partition that this broker leads, with one write. Unless the result has a failure,
-    /// each item holds its own outcome.
-    /// - Parameter epoch: fails the append if the leader epoch is another.
-    package func append(
-        _ items: inout [AppendItem], to partition: Partition, in epoch: LeaderEpoch? = nil, awaitsCommit: Bool
-    ) -> Partition.Appended {
-        let appended = partition.append(
-            &items, in: epoch, awaits: awaitsCommit, loop: loop.id, now: loop.turn.now.timestamp)
-        complete(appended, on: partition, byteCount: items.reduce(0) { $0 + $1.bytes.count })
+    /// Appends batches to a partition that this broker leads, without copying them first. Unless the result has a
+    /// failure, each item holds its own outcome.
+    /// - Returns: nil if they would have to wait, and need a `QueuedAppend`.
+    package func appendInMemory(_ items: inout [AppendItem], to partition: Partition) -> Partition.Appended? {
+        guard !appends.contains(partition),
+            let appended = partition.appendInMemory(
+                &items, in: nil, awaits: true, loop: loop.id, now: loop.turn.now.timestamp)
+        else { return nil }
+        complete(appended, on: partition, byteCount: items.reduce(0) { $0 + $1.bytes.count }, isLate: false)
         return appended
     }
 
-    /// Appends batches that a follower has fetched.
-    func append(
-        fetched records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch,
-        highWatermark: Offset,
-        isCatchingUp: Bool
-    ) -> Partition.Appended {
-        let appended = partition.append(
-            fetched: records, epoch: epoch, highWatermark: highWatermark, catchesUp: isCatchingUp,
-            loop: loop.id,
-            now: loop.turn.now.timestamp)
-        complete(appended, on: partition, byteCount: records.count)
-        return appended
+    /// Completes within this call if the append need not wait.
+    package func append(_ append: QueuedAppend, to partition: Partition) {
+        appends.add(append, to: partition)
     }
 
-    private func complete(_ appended: Partition.Appended, on partition: Partition, byteCount: Int) {
+    /// Whether an append of this loop to the leader replica has not completed.
+    package func isAppending(to partition: Partition) -> Bool { appends.contains(partition) }
+
+    /// Whether the disk hangs, and enough records already wait for it.
+    package func isBacklogged(_ disk: BrokerDisk) -> Bool { queue(of: disk).isFull && queue(of: disk).isHung }
+
+    func queue(of disk: BrokerDisk) -> DiskQueue {
+        if let known = diskQueues.first(where: { $0.disk === disk }) { return known }
+        diskQueues.append(DiskQueue(disk, loop: loop))
+        return diskQueues[diskQueues.count - 1]
+    }
+
+    /// Must follow every append.
+    /// - Parameter isLate: it ran on another thread, so the wake-ups for its records may have arrived before it.
+    func complete(_ appended: Partition.Appended, on partition: Partition, byteCount: Int, isLate: Bool) {
         if let error = appended.failure?.diskError { loop.diskFailed(partition.disk, error) }
         // A failure after the write, such as one to begin the fsync, leaves the records in the journal.
         if appended.failure == nil || appended.journalWrite != nil {
@@ -107,12 +119,18 @@ package final class PartitionWriter {
         if let sync = appended.sync { loop.turn.emit(.sync(sync)) }
         if let range = appended.writeBack, appended.journalWrite == nil { loop.turn.emit(.writeBack(range)) }
         grown.add(partition, for: appended.followers)
-        advanced.add(partition, for: appended.wake)
+        advanced.add(partition, for: appended.wake | (isLate ? loop.id.bit : 0))
+        if appended.needsSync { requestSync(of: partition) }
+        if isLate, let write = appended.journalWrite, let durable = partition.disk.journal?.durableWrite,
+            write <= durable
+        {
+            journalWritten(partition.disk, upTo: durable)
+        }
     }
 
     // MARK: - Waiting for the commit
 
-    /// Waits until the high watermark reaches `end`, after an append with `awaitsCommit`.
+    /// Waits until the high watermark reaches `end`, after an append with acks=all.
     package func awaitCommit(
         of appended: Partition.Appended, on partition: Partition, upTo end: Offset,
         _ waiter: any CommitWaiter, tag: Int
@@ -190,8 +208,38 @@ package final class PartitionWriter {
 
     // MARK: - fsync
 
-    /// Starts the journal writes for all appends since the last call.
-    package func writeJournals() { journals.writeAll() }
+    /// Starts the journal writes and the file I/O for all appends since the last call.
+    package func startWrites() {
+        journals.writeAll()
+        for queue in diskQueues { queue.start() }
+    }
+
+    /// Retries after a shortage of space or descriptors: on an idle partition, no append would do so.
+    func requestSync(of partition: Partition) {
+        queue(of: partition.disk).add(for: partition) { [id = loop.id] in
+            Result { () throws(DiskError) in try partition.requestSync(loop: id) }
+        } completion: { [unowned self] in
+            switch $0 {
+            case .success(let sync): if let sync { loop.turn.emit(.sync(sync)) }
+            case .failure(let error): syncFailed(of: partition, error)
+            }
+        }
+    }
+
+    private func syncFailed(of partition: Partition, _ error: DiskError) {
+        loop.diskFailed(partition.disk, error)
+        guard error.isResourceShortage else { return }
+        loop.timers.schedule(at: loop.now.adding(milliseconds: Self.syncRetryMs)) { [unowned self] in
+            requestSync(of: partition)
+        }
+    }
+
+    private func complete(_ synced: Partition.Synced, on partition: Partition) {
+        if let error = synced.diskError { syncFailed(of: partition, error) }
+        if let next = synced.sync { loop.turn.emit(.sync(next)) }
+        if partition.disk.isSettling.load(ordering: .relaxed) { loop.post(.control(.synced([]))) }
+        wake(synced.wake, for: partition)
+    }
 
     package func journalWritten(_ disk: BrokerDisk, upTo write: UInt64) {
         for partition in journals.takeDurable(on: disk, upTo: write) {
@@ -206,11 +254,14 @@ package final class PartitionWriter {
         case .journalGrowth(let disk, let write): journals.grew(disk, by: write, outcome.error)
         case .partition(let partition, let sync):
             if let error = outcome.error { return loop.diskFailed(partition.disk, error) }
-            let synced = partition.syncCompleted(sync, loop: loop.id)
-            if let error = synced.diskError { loop.diskFailed(partition.disk, error) }
-            if let next = synced.sync { loop.turn.emit(.sync(next)) }
-            if partition.disk.isSettling.load(ordering: .relaxed) { loop.post(.control(.synced([]))) }
-            wake(synced.wake, for: partition)
+            if let synced = partition.syncCompletedInMemory(sync, loop: loop.id) {
+                return complete(synced, on: partition)
+            }
+            queue(of: partition.disk).add(for: partition, isUrgent: true) { [id = loop.id] in
+                partition.syncCompleted(sync, loop: id)
+            } completion: { [unowned self] in
+                complete($0, on: partition)
+            }
         case .metadataLog, .snapshot:
             invariantFailed("a quorum fsync was misrouted to data loop \(loop.id.index)")
         }

@@ -120,7 +120,8 @@ package final class RequestReader {
     /// first waits for its outstanding responses.
     private func mayOverlap(on connection: BrokerConnection) -> Bool {
         connection.client.produceTopologyVersion == loop.topology.version || !connection.hasRepliesOutstanding
-            || connection.bytesAtPeers == 0 && !loop.routes.forwards(for: connection.client.origin)
+            || connection.bytesAtPeers + connection.bytesAtDisks == 0
+                && !loop.routes.forwards(for: connection.client.origin)
     }
 
     private func accepts(_ length: Int, max: Int, _ connection: BrokerConnection) -> Bool {

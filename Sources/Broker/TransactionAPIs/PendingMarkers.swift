@@ -53,6 +53,8 @@ extension WriteTxnMarkersRequest {
 /// A WriteTxnMarkers request whose markers wait to be committed.
 final class PendingMarkers: CommitWaiter {
     var commitWait: CommitWait = CommitWait()
+    /// The appends that have not completed, and one while the handler starts them.
+    var appendsLeft: Int = 1
     private var response: WriteTxnMarkersResponse
     private let reply: Reply<WriteTxnMarkersResponse>
     /// By tag.
@@ -74,5 +76,5 @@ final class PendingMarkers: CommitWaiter {
     }
 
     func commitFailed(tag: Int, _ code: ErrorCode, _ message: String) { fail(awaited[tag], code) }
-    func commitWaitEnded() { reply.send(response, ifTooLarge: .policyViolation) }
+    func commitWaitEnded() { if appendsLeft == 0 { reply.send(response, ifTooLarge: .policyViolation) } }
 }

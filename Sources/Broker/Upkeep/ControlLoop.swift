@@ -2,6 +2,7 @@ import CommitLog
 package import Loops
 import Metadata
 import Partitions
+import Ports
 package import Vocabulary
 
 /// A broker's control loop: applies the committed metadata, maintains the logs and runs the admin requests. It
@@ -30,6 +31,10 @@ package final class ControlLoop {
     // MARK: - Calls from the host
 
     package func deliver(_ message: ControlMessage, now: Moment) {
+        LoopGuard.run { handle(message, now: now) }
+    }
+
+    private func handle(_ message: ControlMessage, now: Moment) {
         loop.turn.begin(at: now)
         if loop.isStopped { return }
         switch message {
@@ -39,6 +44,7 @@ package final class ControlLoop {
         case .callback(let run): run()
         case .synced(let outcomes): services.syncer.synced(outcomes)
         case .journalFills(let disk): services.syncer.freeJournalSpace(on: disk)
+        case .journalFailed(let disk, let error): services.syncer.journalFailed(of: disk, error)
         case .tailFull(let entry): services.tails.write(entry)
         case .tailBudgetLow: services.tails.writeAll()
         case .diskFailed(let disk, let error): services.disks.failed(disk, error)
@@ -62,7 +68,7 @@ package final class ControlLoop {
             } else {
                 loop.upkeep.permitRetention(in: partition, upTo: end)
             }
-        case .replicaCorrupt(let partition): services.losses.replaceCorruptLeader(partition)
+        case .replicaCorrupt(let partition): services.losses.replaceCorrupt(partition)
         case .truncationRefused(let partition, let epoch):
             services.losses.truncationRefused(by: partition, epoch: epoch)
         case .stopsSoon: services.lifecycle.handOverLeadership()
@@ -71,7 +77,9 @@ package final class ControlLoop {
 
     /// Runs what is due, and the next slice of long work.
     /// - Returns: when to call again at the latest.
-    package func advance(to now: Moment) -> Instant? {
+    package func advance(to now: Moment) -> Instant? { LoopGuard.run { runDue(at: now) } }
+
+    private func runDue(at now: Moment) -> Instant? {
         loop.turn.begin(at: now)
         if loop.isStopped { return nil }
         services.controller.expire()
@@ -198,7 +206,7 @@ package final class ControlLoop {
     private func registered(epoch: Int64, _ image: ClusterImage) {
         (loop.brokerEpoch, loop.image, loop.imageOffset) = (epoch, image, image.lastOffset + 1)
         if loop.phase == .registering {
-            openLogs()
+            LoopGuard.run(isOnLoop: false) { openLogs() }
         } else {
             services.disks.reportFailedDirectories()
             services.mover.reportLocations()

@@ -36,9 +36,11 @@ struct UserBootstrap {
                 [("users", missing.map(\.user).joined(separator: ","))])
         }
         // The removal need not be durable: a file that reappears is handled like this one.
-        do throws(DiskError) {
-            try loop.broker.disks.first?.disk.remove(BootstrapUsers.path)
-        } catch {
+        let disk = loop.broker.disks[0]
+        loop.work.run(in: .maintenance(disk)) {
+            Result { try disk.disk.remove(BootstrapUsers.path) }
+        } completion: { [unowned loop] in
+            guard case .failure(let error) = $0 else { return }
             loop.log(.warning, "Failed to remove the file of 'format --add-scram'.", [("reason", "\(error)")])
         }
     }

@@ -74,7 +74,7 @@ extension ConfigCatalogue {
             does: "Bytes of log between two offset index entries.")
         addTopic(
             "preallocate", .boolean, "false", from: [.init("log.preallocate")],
-            does: "Reserve segment.bytes of disk space when a new segment is rolled.")
+            does: "Reserve up to segment.bytes of disk space for the active segment, if the disk can spare it.")
         addTopic(
             "flush.messages", .long, "9223372036854775807", .atLeast(1),
             from: [.init("log.flush.interval.messages")],

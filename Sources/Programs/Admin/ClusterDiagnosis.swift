@@ -259,7 +259,7 @@ package struct ClusterDiagnosis {
         add(
             "offline_sole_replicas", offline, "offline, with no other replica",
             "The log of \(brokers) has the storage error. If a segment is corrupt, locate the corruption with "
-                + "'needletail log dump PARTITION_DIRECTORY', and follow 'Recover a sole replica' in the manual."
+                + "'needletail log truncate PARTITION_DIRECTORY --dry-run', and follow 'Recover a sole replica' in the manual."
         )
     }
 

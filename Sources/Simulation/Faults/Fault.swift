@@ -30,6 +30,10 @@ package enum Fault: Sendable, Hashable {
     case slowDisk(broker: Int, syncMs: Int64, ms: Int64)
     case quickDisk(broker: Int)
     case failSync(broker: Int, ms: Int64)
+    case failWriteBack(broker: Int, ms: Int64)
+    case freezeDisk(broker: Int, ms: Int64)
+    case thawDisks(broker: Int)
+    case badSector(broker: Int)
     /// The broker is killed, and started again with an empty disk in the place of its last, if the others have let go of it by then.
     case wipe(broker: Int, ms: Int64)
     case replaceDisk(broker: Int)
@@ -43,7 +47,7 @@ package enum Fault: Sendable, Hashable {
     /// It ends another: it comes to pass when the faults are over, too.
     var isMending: Bool {
         switch self {
-        case .start, .replaceDisk, .resume, .rejoin, .unblock, .freeDisk, .quickDisk, .restart: true
+        case .start, .replaceDisk, .resume, .rejoin, .unblock, .freeDisk, .quickDisk, .restart, .thawDisks: true
         default: false
         }
     }

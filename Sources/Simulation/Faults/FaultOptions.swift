@@ -11,6 +11,12 @@ package struct FaultOptions: Sendable {
         case rotRecords
         /// A disk that holds nothing but partitions is replaced by an empty one.
         case wipe
+        /// The write-back of a segment fails, and its pages stay readable. The broker restarts, and later loses power.
+        case failWriteBack
+        /// Every call to one disk hangs.
+        case freezeDisk
+        /// A segment cannot be read, on the broker that `rotRecords` would choose.
+        case badSector
         // Aimed: within milliseconds of something that others then rest on.
         /// A candidate is cut off as it stands, so that another stands in the same term.
         case splitVote

@@ -40,12 +40,13 @@ extension FaultPlan {
         case .breakConnection(let a, let b): cluster.network.breakConnection(between: a, and: b)
         case .addVoter, .removeVoter, .transferLeadership: cluster.onOperator?(fault)
         case .rot, .rotRecords, .fillDisk, .freeDisk, .slowDisk, .quickDisk, .failSync, .skewClock, .wipe, .replaceDisk: strikeMachine(fault)
+        case .failWriteBack, .freezeDisk, .thawDisks, .badSector: strikeMachine(fault)
         }
     }
 
     private func strikeMachine(_ fault: Fault) {
         switch fault {
-        case .rot(let broker), .fillDisk(let broker, _), .failSync(let broker, _): cluster.node(broker).mayFail = true
+        case .rot(let broker), .fillDisk(let broker, _), .failSync(let broker, _), .failWriteBack(let broker, _): cluster.node(broker).mayFail = true
         default: break
         }
         switch fault {
@@ -63,6 +64,18 @@ extension FaultPlan {
         case .failSync(let broker, let ms):
             anyDisk(of: cluster.node(broker)).fail(.sync, with: .io(5))
             mend(.restart(broker: broker), afterMs: ms)
+        case .failWriteBack(let broker, let ms):
+            let disk = anyDisk(of: cluster.node(broker))
+            guard let path = disk.paths.filter({ $0.hasSuffix(".log") }).randomElement(using: &world.faults) else { return }
+            disk.fail(.sync, with: .io(5), pathSuffix: path)
+            mend(.restart(broker: broker), afterMs: ms)
+            mend(.losePower(broker: broker, ms: duration(max: 300)), afterMs: ms + duration())
+        case .freezeDisk(let broker, let ms):
+            cluster.node(broker).freeze([anyDisk(of: cluster.node(broker))])
+            mend(.thawDisks(broker: broker), afterMs: ms)
+        case .thawDisks(let broker): cluster.node(broker).resumeSyncs()
+        case .badSector(let broker):
+            if cluster.isWhole, let (disk, path) = anySegment(of: cluster.node(broker)) { disk.makeUnreadable(path) }
         case .wipe(let broker, let ms):
             guard cluster.node(broker).disks.count > 1 else { return }
             cluster.node(broker).crash(.process)
@@ -114,11 +127,15 @@ extension FaultPlan {
         disk.corrupt(path, at: at, mask: 1 << UInt8.random(in: 0...7, using: &world.faults))
     }
 
-    /// What is committed, and not what was written last.
-    private func rotRecords(_ node: SimulatedNode) {
+    private func anySegment(of node: SimulatedNode) -> (disk: SimulatedDisk, path: String)? {
         let disk = node.disks.randomElement(using: &world.faults)!
         let files = disk.paths.filter { $0.hasPrefix("topic.") && $0.hasSuffix(".log") && !$0.contains("-delete") }
-        guard let path = files.randomElement(using: &world.faults), let bytes = disk.bytes(of: path) else { return }
+        return files.randomElement(using: &world.faults).map { (disk, $0) }
+    }
+
+    /// What is committed, and not what was written last.
+    private func rotRecords(_ node: SimulatedNode) {
+        guard let (disk, path) = anySegment(of: node), let bytes = disk.bytes(of: path) else { return }
         let end = (bytes.lastIndex { $0 != 0 } ?? 0) / 2
         guard end > 100 else { return }
         disk.corrupt(path, at: Int.random(in: 0..<end, using: &world.faults), mask: 1 << UInt8.random(in: 0...7, using: &world.faults))

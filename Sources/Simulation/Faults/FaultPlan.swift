@@ -99,6 +99,9 @@ package final class FaultPlan {
             let syncMs = Int64.random(in: 20...800, using: &world.faults)
             return .slowDisk(broker: broker, syncMs: syncMs, ms: duration())
         case .failSync: return .failSync(broker: broker, ms: duration())
+        case .failWriteBack: return .failWriteBack(broker: broker, ms: duration())
+        case .freezeDisk: return .freezeDisk(broker: broker, ms: duration())
+        case .badSector: return options.rotting.first.map { .badSector(broker: $0) }
         case .skewClock:
             let skew = Int64.random(in: -Self.clockSkewMaxMs...Self.clockSkewMaxMs, using: &world.faults)
             return .skewClock(broker: broker, byMs: skew)
@@ -159,7 +162,9 @@ package final class FaultPlan {
             for disk in node.disks {
                 disk.setCapacity(1 << 40)
                 disk.clearFaults()
+                disk.makeAllReadable()
             }
+            node.resumeSyncs()
             node.resume()
             // Its disk failed while it ran: an operator has changed what was wrong, and starts it again.
             if node.hasLostDisk { node.crash(.process) }

@@ -60,7 +60,7 @@ struct LivenessScenario {
             peers = [peers.randomElement(using: &world.faults)!]
             description += " and \(peers[0])"
         }
-        options.sickness.begin(on: victim, peers: peers)
+        options.sickness.begin(on: victim, peers: peers, in: cluster)
         return description
     }
 
@@ -78,7 +78,7 @@ struct LivenessScenario {
 
     private func heal(_ victim: SimulatedNode, context: String) {
         world.note(.world, "HEALING")
-        Sickness.heal(victim)
+        Sickness.heal(victim, in: cluster)
         // Data that a slow clock has stamped looks expired only now.
         observe(context, forMs: options.sickness.affectsClock ? 5000 : 1000)
         awaitFullISRs { world.check(context, workload.check) }

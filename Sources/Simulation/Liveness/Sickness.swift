@@ -1,3 +1,4 @@
+import SimulatedDisk
 import Vocabulary
 
 /// A lasting fault of one node, the victim. Clients can always reach it.
@@ -7,17 +8,19 @@ package enum Sickness: String, CaseIterable, Sendable {
     case kafkaPortInbound, kafkaPortOutbound, quorumPort
     case hungDisks, hungDataDisk, hungMetadataDisk, slowDisks
     case clockAhead, clockBehind, clockAheadBriefly, clockBehindBriefly
+    /// Every node's fsyncs take 250 ms, and block the quorum loop where it waits for them. In the second, the victim also dies.
+    case allDisksSlow, crashWithAllDisksSlow
 
     static let segmentBytesMax = 1400
     private static let clockJumpMs: Int64 = 30 * 86_400_000
 
     /// The cluster must not react to a control.
-    var isControl: Bool { self == .none || self == .distant }
+    var isControl: Bool { self == .none || self == .distant || self == .allDisksSlow }
     var affectsClock: Bool { self == .clockAhead || self == .clockBehind || endsAfterMs != nil }
     var endsAfterMs: Int64? { self == .clockAheadBriefly || self == .clockBehindBriefly ? 8000 : nil }
 
     /// - Parameter peers: the nodes whose links to the victim are affected.
-    func begin(on victim: SimulatedNode, peers: [HostID]) {
+    func begin(on victim: SimulatedNode, peers: [HostID], in cluster: Cluster) {
         let network = victim.network
         let outbound = peers.map { NetworkPath(from: victim.host, to: $0) }
         let inbound = outbound.map(\.reversed)
@@ -40,15 +43,20 @@ package enum Sickness: String, CaseIterable, Sendable {
         case .hungDataDisk: victim.hangSyncs(of: victim.disks.suffix(1))
         case .hungMetadataDisk: victim.hangSyncs(of: victim.disks.prefix(1))
         case .slowDisks: victim.syncLatency = 190_000...210_000
+        case .allDisksSlow, .crashWithAllDisksSlow:
+            for node in cluster.nodes { (node.syncLatency, node.blocksOnSyncs) = (240_000...260_000, true) }
+            if self == .crashWithAllDisksSlow { victim.crash(.process) }
         case .clockAhead, .clockAheadBriefly: victim.clockSkewMs = Self.clockJumpMs
         case .clockBehind, .clockBehindBriefly: victim.clockSkewMs = -Self.clockJumpMs
         }
     }
 
-    static func heal(_ victim: SimulatedNode) {
+    static func heal(_ victim: SimulatedNode, in cluster: Cluster) {
         victim.network.unblockAll()
         victim.network.clearLinkFaults()
         victim.resumeSyncs()
-        (victim.syncLatency, victim.clockSkewMs) = (victim.usualSyncLatency, 0)
+        victim.clockSkewMs = 0
+        for node in cluster.nodes { (node.syncLatency, node.blocksOnSyncs) = (node.usualSyncLatency, false) }
+        victim.start()
     }
 }

@@ -1,6 +1,7 @@
 import Loops
 import Partitions
 import Ports
+import SimulatedDisk
 import Vocabulary
 
 /// One loop of a simulated broker with its mailbox and connections: takes turns as the host's loops do.
@@ -20,6 +21,8 @@ final class HostedLoop {
     /// Mail that the loop had not posted yet when its thread was preempted, and when the thread runs again.
     private var unposted: [Mail] = []
     private var resumesAt = Instant(nanoseconds: 0)
+    /// The fsyncs of the metadata disk before this turn. Nil unless the loop waits for its own.
+    private var syncCount: Int?
 
     var mailbox: [Mail] = []
     var arrivals: [Arrival] = []
@@ -51,6 +54,8 @@ final class HostedLoop {
     func turn() -> Instant? {
         if world.now < resumesAt { return resumesAt }
         flushMail()
+        syncCount = id == .quorum && node.blocksOnSyncs ? node.disks[0].count(.sync) : nil
+        if syncCount != nil { settle() }
         let isIdle = mailbox.isEmpty && arrivals.isEmpty && readable.isEmpty && writable.isEmpty
         takeMail()
         let arrivals = self.arrivals
@@ -69,11 +74,20 @@ final class HostedLoop {
         settle()
         let wake = logic.advance(to: node.moment)
         settle()
+        if case let count = blockingSyncs, count > 0 {
+            resumesAt = Instant(nanoseconds: world.now.nanoseconds + Int64(count) * node.syncLatency.upperBound * 1000)
+            syncCount = nil
+            return resumesAt
+        }
+        syncCount = nil
         watchForSpinning(isIdle: isIdle, wake)
         if !unposted.isEmpty { return resumesAt }
         let isLeftOver = !mailbox.isEmpty || !readable.isEmpty
         return isLeftOver ? world.now : wake
     }
+
+    /// Nothing leaves the loop before they have ended.
+    private var blockingSyncs: Int { syncCount.map { node.disks[0].count(.sync) - $0 } ?? 0 }
 
     /// A loop that wants its turns at once, and finds nothing to do in them, burns a processor.
     private func watchForSpinning(isIdle: Bool, _ wake: Instant?) {
@@ -197,7 +211,7 @@ final class HostedLoop {
     }
 
     private func settleConnections() {
-        while true {
+        while blockingSyncs == 0 {
             let dirty = logic.takeDirty()
             if dirty.isEmpty { return }
             for broker in dirty where broker.hostIndex >= 0 {
@@ -212,6 +226,7 @@ final class HostedLoop {
     func settle() {
         while true {
             settleConnections()
+            if blockingSyncs > 0 { return }
             let effects = logic.takeOutbound()
             if effects.isEmpty { return }
             for effect in effects { run(effect) }

@@ -35,6 +35,8 @@ package final class SimulatedNode {
     /// Of a sync, in microseconds: just now, and where nothing is wrong.
     package var syncLatency: ClosedRange<Int64> = 50...2000
     package var usualSyncLatency: ClosedRange<Int64> = 50...2000 { didSet { syncLatency = usualSyncLatency } }
+    /// The fsyncs that the quorum loop waits for take `syncLatency` too. Otherwise they take no time.
+    var blocksOnSyncs = false
     /// What kept it from starting the last time.
     package private(set) var startFailure: String?
     /// When it came up last.
@@ -80,6 +82,9 @@ package final class SimulatedNode {
     private var nextSync = 0
     private var hungDisks: [SimulatedDisk] = []
     private var hungSyncs: [Int] = []
+    private var frozenDisks: [SimulatedDisk] = []
+    private var hungWork: [Int] = []
+    private var doneWork: Set<Int> = []
     private var working: [Int: WorkRequest] = [:]
     private var nextWork = 0
     private var diskChance: SeededGenerator
@@ -239,7 +244,15 @@ package final class SimulatedNode {
     /// No asynchronous fsync of these disks completes until `resumeSyncs`.
     func hangSyncs(of disks: some Sequence<SimulatedDisk>) { hungDisks += disks }
 
+    /// Nor does any other call of their threads, as on a frozen file system.
+    func freeze(_ disks: [SimulatedDisk]) {
+        hungDisks += disks
+        frozenDisks += disks
+    }
+
     func resumeSyncs() {
+        for work in hungWork { world.schedule(.worked(broker: number, life: life, work: work), at: world.now) }
+        (frozenDisks, hungWork) = ([], [])
         for sync in hungSyncs { world.schedule(.synced(broker: number, life: life, sync: sync), at: world.now) }
         (hungDisks, hungSyncs) = ([], [])
     }
@@ -343,20 +356,27 @@ package final class SimulatedNode {
     func work(_ request: WorkRequest) {
         nextWork += 1
         working[nextWork] = request
-        world.schedule(
-            .worked(broker: number, life: life, work: nextWork),
-            afterMicroseconds: Int64.random(in: 10...2000, using: &world.nodes))
+        var delayUs: ClosedRange<Int64> = 10...2000
+        if case .appends = request.place, !world.nodes.once(in: 10) { delayUs = 10...100 }
+        world.schedule(.worked(broker: number, life: life, work: nextWork), afterMicroseconds: Int64.random(in: delayUs, using: &world.nodes))
     }
 
     package func step(life: Int, work: Int) {
         guard life == self.life, state != .stopped, let request = working[work] else { return }
-        if request.isWanted, request.work.step() {
+        if frozenDisks.contains(where: { $0 === request.place.disk?.disk }) { return hungWork.append(work) }
+        if doneWork.remove(work) == nil, request.isWanted, request.work.step() || isPreempted(work, request) {
             return world.schedule(
                 .worked(broker: number, life: life, work: work),
                 afterMicroseconds: Int64.random(in: 10...2000, using: &world.nodes))
         }
         working[work] = nil
         if request.isWanted { post(Mail(worked: request.work, to: request.loop)) }
+    }
+
+    /// An append's thread can be preempted before it reports, so that the commit overtakes the result.
+    private func isPreempted(_ work: Int, _ request: WorkRequest) -> Bool {
+        guard case .appends = request.place, world.nodes.once(in: 5) else { return false }
+        return doneWork.insert(work).inserted
     }
 
     func own(_ socket: SocketID, by loop: HostedLoop) { owners[socket] = loops.firstIndex { $0 === loop } }

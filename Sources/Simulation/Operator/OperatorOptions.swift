@@ -69,7 +69,9 @@ extension SimulationOptions {
         brokers = min(voters + 1, max(brokers, voters))
         restartWaitMs = nil
         // The guarantee covers the storage of one broker at a time, and a voter set that stays the same.
-        let excluded: [FaultOptions.Kind] = [.rot, .rotRecords, .wipe, .fillDisk, .failSync, .membership]
+        let excluded: [FaultOptions.Kind] = [
+            .rot, .rotRecords, .wipe, .fillDisk, .failSync, .failWriteBack, .badSector, .membership,
+        ]
         faults.kinds.removeAll(where: excluded.contains)
         workload.kafka.produces = true
         if workload.kafka.replicas < 2 { workload.kafka.replicas = 3 }

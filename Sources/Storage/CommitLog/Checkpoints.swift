@@ -57,6 +57,7 @@ package final class Checkpoints: Sendable {
     }
 
     package let savedTails = SavedTails()
+    package let space: ReservedSpace
     let wasJournalCorrupt: Bool
     /// `log-start-offset-checkpoint` was intact, so a log that it omits started at 0 when it was written.
     let hasStartOffsets: Bool
@@ -80,6 +81,7 @@ package final class Checkpoints: Sendable {
         self.wasJournalCorrupt = wasJournalCorrupt
         self.hasStartOffsets = hasStartOffsets
         self.disk = disk
+        space = ReservedSpace(disk: disk)
         self.checksums = checksums
         self.table = Mutex(table)
     }

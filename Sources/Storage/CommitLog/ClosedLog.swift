@@ -12,7 +12,7 @@ package protocol LogOwner: AnyObject, Sendable {
 ///
 /// The partition's lock guards `config`.
 package final class ClosedLog: @unchecked Sendable {
-    /// These limit the time that an append spends opening a log on its event loop.
+    /// These limit the time that an append waits for its log to open.
     private static let segmentsMax: Int = 16
     private static let producersMax: Int = 1000
 
@@ -113,7 +113,6 @@ package final class ClosedLog: @unchecked Sendable {
             }
             table.record(partition, topicID, summary, fingerprint: nil)
             if case .corrupted = error { throw error }
-            if case .disk(let cause) = error, case .io = cause.reason { throw error }
             throw .corrupted(
                 path: partition.description, offset: summary.startOffset, position: 0, detail: "\(error)")
         }

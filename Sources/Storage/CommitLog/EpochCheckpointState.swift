@@ -17,6 +17,7 @@ struct EpochCheckpointState {
         missingFrom = min(missingFrom ?? offset, offset)
     }
 
+    mutating func renameFailed() { writtenVersion = renamedVersion }
     mutating func wrote() { writtenVersion = version }
     mutating func renamed(_ version: UInt64) { renamedVersion = max(renamedVersion, version) }
     mutating func becameDurable(_ durable: UInt64) { if durable == version { missingFrom = nil } }

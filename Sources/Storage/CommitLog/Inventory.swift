@@ -21,9 +21,14 @@ struct Inventory {
     private(set) var swapped: [Offset] = []
     /// The same of ours, which say whose place they take.
     private(set) var compacted: [Range<Offset>] = []
+    /// Segments that take their places together with the compacted one that ends there.
+    private(set) var splits: [Offset] = []
 
     init(_ entries: [DirectoryEntry]) {
         for entry in entries where !entry.isDirectory { sort(entry.name) }
+        let ends = compacted.map(\.upperBound)
+        debris += splits.filter { !ends.contains($0) }.map { LogPaths.file("", $0, ".log" + LogPaths.split) }
+        splits.removeAll { !ends.contains($0) }
         let bases = Set(segments + swapped)
         for offset in indexes where !bases.contains(offset) {
             debris.append(LogPaths.file("", offset, ".index"))
@@ -56,6 +61,8 @@ struct Inventory {
             hasRemovals = true
         } else if let offset = LogPaths.offset(in: name, suffix: ".log.swap") {
             swapped.append(offset)
+        } else if let offset = LogPaths.offset(in: name, suffix: ".log" + LogPaths.split) {
+            splits.append(offset)
         } else if let range = LogPaths.compactedRange(in: name) {
             compacted.append(range)
         } else if let manifest = ManifestFiles.Name.parse(name) {

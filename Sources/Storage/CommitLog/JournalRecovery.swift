@@ -5,8 +5,8 @@ import Vocabulary
 
 /// Completes the files of a directory's logs after a crash, with what the journal has of them.
 ///
-/// The journal holds everything that was acknowledged and whose file had not been synced for good. An entry says where its bytes belong. What
-/// is there already, as after a process that was killed, is only compared: so a start that dies on the way leaves less to do for the next.
+/// The journal holds everything that was acknowledged and whose file had not been synced for good. An entry says where its bytes belong. They
+/// are written even if they can be read there: after a failed write-back, only the page cache has them.
 ///
 /// An entry counts for nothing
 /// - below the log's recovery point: it is in the files for good;
@@ -100,11 +100,16 @@ package struct JournalRecovery {
             try onLoss("\(LogPaths.file(entry.partition.description, entry.segment, ".log")) is missing or truncated")
         }
         guard let file else { return }
-        // What is there may be in the page cache only.
         dirty.insert(.file(file))
-        if try isPresent(bytes, in: file, at: entry.position) { return }
-        try disk.write([bytes], to: file, at: entry.position)
-        report.bytesRestored += Int64(bytes.count)
+        // The read also starts the kernel's readahead. Without it, each partial page would be read singly for its write.
+        let wasPresent = try? isPresent(bytes, in: file, at: entry.position)
+        if wasPresent == true, Canary.trustsPageCache.isChosen { return }
+        do { try disk.write([bytes], to: file, at: entry.position) } catch {
+            // A partial page cannot be written over a bad sector. Opening this log meets the read error again.
+            guard wasPresent == nil, case .io = error.reason else { throw error }
+            return try onLoss("\(LogPaths.file(entry.partition.description, entry.segment, ".log")) cannot be read or written")
+        }
+        if wasPresent != true { report.bytesRestored += Int64(bytes.count) }
     }
 
     /// Whether the segment ends before the entry's position, though retention has not deleted it.
@@ -120,9 +125,15 @@ package struct JournalRecovery {
         if let known = places[key] { return known }
         let path = key.partition.description + "/" + LogPaths.metadata
         var isHere = false
-        if let metadata = try disk.readWhole(path) {
-            let owner = PartitionMetadata.partition(in: metadata) ?? key.partition.partition
-            isHere = PartitionMetadata.decode(metadata) == key.topicID && owner == key.partition.partition
+        do throws(DiskError) {
+            if let metadata = try disk.readWhole(path) {
+                let owner = PartitionMetadata.partition(in: metadata) ?? key.partition.partition
+                isHere = PartitionMetadata.decode(metadata) == key.topicID && owner == key.partition.partition
+            }
+        } catch {
+            // Only this log fails to open. It keeps its records, in case the file becomes readable.
+            guard error.isReadError, checkpoints.hasTopicID(of: key.partition) else { throw error }
+            isHere = checkpoints.marks(of: key.partition, key.topicID).highWatermark != nil
         }
         let place = Place(
             isHere: isHere, marks: checkpoints.marks(of: key.partition, key.topicID),
@@ -141,6 +152,10 @@ package struct JournalRecovery {
                 try restoreManifest(before: entry, place)
                 file = try disk.open(path, .createNew)
             }
+        }
+        if let file, !Canary.trustsPageCache.isChosen {
+            disk.discardWriteErrors(of: file)
+            disk.dropCache(file, in: entry.position..<max(entry.position + 1, try disk.size(file)))
         }
         dirty.insert(.directory(entry.partition.description))
         place.files[entry.segment] = .some(file)

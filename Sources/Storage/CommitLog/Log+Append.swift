@@ -3,21 +3,55 @@ package import Ports
 import Records
 package import Vocabulary
 
+/// Where an append puts its batches. After the tail, the caller must journal or fsync them.
+package enum AppendTarget {
+    case file
+    /// The file if the tail has no room.
+    case tailIfPossible(TailBudget)
+    /// Without any file I/O. Requires `Log.fitsInTail`.
+    case tail(TailBudget)
+}
+
 extension Log {
+    /// Whether the batches can be appended without file I/O.
+    package func fitsInTail(_ items: [AppendItem], _ budget: TailBudget, now: Timestamp) -> Bool {
+        var (byteCount, next) = (0, endOffset.value)
+        for item in items {
+            var header = item.header
+            header.baseOffset = next
+            if active.mustRoll(before: header, stagedBytes: byteCount, config, now: now) { return false }
+            (byteCount, next) = (byteCount + item.bytes.count, header.nextOffset)
+        }
+        return compaction.removals.mark.offset <= endOffset && isActivePrepared
+            && active.tailHasRoom(for: byteCount, budget)
+    }
+
+    package func fitsInTail(fetched bytes: UnsafeRawBufferPointer, _ budget: TailBudget, now: Timestamp)
+        -> Bool
+    {
+        var position = 0
+        while position < bytes.count, let header = try? BatchHeader(bytes.bytes, at: position) {
+            if active.mustRoll(before: header, stagedBytes: position, config, now: now) { return false }
+            position += header.sizeInBytes
+        }
+        return isActivePrepared && active.tailHasRoom(for: bytes.count, budget)
+    }
+
+    private var isActivePrepared: Bool { !store.hasTrailingBytes && active.areTimesKnown }
+
     /// Appends the batches that the sequencer accepts, and writes their offsets and epoch into them. Each item
     /// gets its own outcome.
     ///
-    /// - Parameter budget: lets the batches stay in the tail. The caller must then journal or fsync them.
     /// - Throws: if a write fails. Nothing was appended then, and all outcomes are pending again.
     package func append(
-        _ items: inout [AppendItem], leaderEpoch: LeaderEpoch, budget: TailBudget? = nil, now: Timestamp
+        _ items: inout [AppendItem], leaderEpoch: LeaderEpoch, to target: AppendTarget = .file, now: Timestamp
     )
         throws(DiskError)
     {
         // An unclean election has made an unfinished copy the leader.
         if compaction.removals.mark.offset > endOffset { try abandonCopy(now: now) }
         do {
-            try appendAtomically(budget, now) { writer throws(DiskError) in
+            try appendAtomically(target, now) { writer throws(DiskError) in
                 for index in items.indices {
                     if let outcome = sequencer.check(items[index], for: topicPartition, config, now: now) {
                         items[index].outcome = outcome
@@ -37,7 +71,9 @@ extension Log {
 
     /// Appends a leader's batches unchanged, up to the first one that is incomplete or invalid.
     /// - Throws: `unfitting` if the first batch is corrupt or does not continue this log.
-    package func appendAsFollower(_ bytes: UnsafeRawBufferPointer, budget: TailBudget? = nil, now: Timestamp)
+    package func appendAsFollower(
+        _ bytes: UnsafeRawBufferPointer, to target: AppendTarget = .file, now: Timestamp
+    )
         throws(LogError)
         -> FollowerAppend
     {
@@ -45,7 +81,7 @@ extension Log {
         let first = next.map { Offset($0.baseOffset) } ?? endOffset
         var (position, maxTimestamp) = (0, Int64(-1))
         do {
-            try appendAtomically(budget, now) { writer throws(DiskError) in
+            try appendAtomically(target, now) { writer throws(DiskError) in
                 while let header = next {
                     let batch = UnsafeRawBufferPointer(
                         rebasing: bytes[position..<position + header.sizeInBytes])
@@ -104,7 +140,7 @@ extension Log {
 
     /// Readers see all the batches that `body` stages, or after an error none.
     private func appendAtomically(
-        _ budget: TailBudget?, _ now: Timestamp, _ body: (SegmentWriter) throws(DiskError) -> Void
+        _ target: AppendTarget, _ now: Timestamp, _ body: (SegmentWriter) throws(DiskError) -> Void
     )
         throws(DiskError)
     {
@@ -116,6 +152,7 @@ extension Log {
         )
         do {
             try body(writer)
+            let budget = makeRoom(for: writer.stagedBytes, in: target)
             try writer.write(to: store, budget: budget, indexInterval: config.indexIntervalBytes, now: now)
         } catch {
             writer.begin()
@@ -128,8 +165,26 @@ extension Log {
             throw error
         }
         if writer.writtenBytes > 0 { publishGrowth(writer.boundaries) }
-        active.preallocate(config, disk)
+        if config.fillsAhead { active.fillWithZeros(config, disk) }
     }
+
+    /// - Returns: nil if the bytes must go to the file.
+    private func makeRoom(for byteCount: Int, in target: AppendTarget) -> TailBudget? {
+        var budget: TailBudget?
+        switch target {
+        case .tail(let budget): return budget
+        case .tailIfPossible(let wanted): budget = wanted
+        case .file: break
+        }
+        if byteCount > 0 {
+            active.preallocate(for: byteCount, config, tail: budget, checkpoints?.space, disk)
+        }
+        return budget.flatMap { active.tailHasRoom(for: byteCount, $0) ? $0 : nil }
+    }
+
+    package var hasPreallocation: Bool { active.grant != nil }
+
+    package func releasePreallocation() throws(DiskError) { try active.releaseReservation(disk) }
 
     private func stage(
         _ header: BatchHeader, _ bytes: UnsafeRawBufferPointer, _ marker: TransactionMarker?,
@@ -161,7 +216,6 @@ extension Log {
         try store.roll(at: endOffset, leavingGap: leavingGap, now: now) { () throws(DiskError) in
             try snapshots.write(sequencer.producers, at: endOffset, in: store)
         }
-        if config.preallocate { active.reserve(upTo: config.segmentBytes, disk) }
     }
 
     func rollNow(_ now: Timestamp) throws(LogError) {

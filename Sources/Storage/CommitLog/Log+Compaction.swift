@@ -56,32 +56,9 @@ extension Log {
         if scansAll || probes { try compaction.scan(segments, scansAll: scansAll, now: now) }
     }
 
-    /// The offset up to which compaction has removed no record, at most `limit`.
-    package func uncompactedEnd(atMost limit: Offset) throws(LogError) -> Offset {
-        guard
-            config.cleanupCompact || compaction.removals.mark.offset > 0
-                || compaction.progress.cleanOffset > 0
-        else {
-            return limit
-        }
-        var end = startOffset
-        do throws(DiskError) {
-            for segment in segments {
-                var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size)
-                var position: Int64 = 0
-                while end < limit, case .batch(let header) = try scanner.header(at: position) {
-                    position += Int64(header.sizeInBytes)
-                    if header.nextOffset <= end.value { continue }
-                    if header.baseOffset > end.value || header.recordCount <= header.lastOffsetDelta {
-                        return end
-                    }
-                    end = Offset(header.nextOffset)
-                }
-            }
-        } catch {
-            throw .disk(error)
-        }
-        return min(end, limit)
+    /// Whether compaction may have removed records, here or at another replica.
+    package var mayBeCompacted: Bool {
+        config.cleanupCompact || compaction.removals.mark.offset > 0 || compaction.progress.cleanOffset > 0
     }
 
     /// Spares the next start its scan. Call only when no earlier release can run on this log again.

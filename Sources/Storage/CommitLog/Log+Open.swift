@@ -83,11 +83,16 @@ extension Log {
                 log.store.syncs.directoryCreated()
             } else if !recovery.report.wasClean {
                 // It may be in the page cache only, and without it nobody knows whose the journal's entries are.
-                log.store.syncs.add(try disk.open(directory + "/" + LogPaths.metadata, .existing), closing: true)
+                let file = try disk.open(directory + "/" + LogPaths.metadata, .existing)
+                log.store.syncs.add(file, closing: true)
+                if log.recoveryPoint <= log.startOffset { try disk.rewrite(file) }
             }
             log.publish()
             log.markRecovered()
             return (log, recovery.report)
+        } catch let error as DiskError where error.isReadError && checkpoints != nil {
+            // A bad sector costs this replica, not the log directory.
+            throw .corrupted(path: directory, offset: start.logStartOffset ?? 0, position: 0, detail: "\(error)")
         } catch let error as DiskError {
             throw .disk(error)
         } catch let error as LogError {

@@ -11,8 +11,10 @@ extension Log {
     {
         let before = (first: segments[0].log, count: segmentCount)
         defer { if (segments[0].log, segmentCount) != before { advanceStart(to: segments[0].baseOffset) } }
-        do {
-            try indexes.rebuildCorrupt()
+        do throws(DiskError) {
+            do throws(DiskError) { try indexes.rebuildCorrupt() } catch {
+                guard error.isResourceShortage else { throw error }
+            }
             var deleted = try delete(first: retention.count(below: startOffset), .logStart, now: now)
             deleted += try delete(
                 first: retention.countExpired(at: now, upTo: min(highWatermark, expiryEnd)), .time, now: now)
@@ -135,8 +137,16 @@ extension Log {
     {
         guard count > 0 else { return [] }
         if count == segmentCount {
-            try prepareActive()
-            try roll(now: now)
+            do {
+                try store.freeingSpace { () throws(DiskError) in
+                    try prepareActive()
+                    try roll(now: now)
+                }
+            } catch {
+                guard error.reason == .noSpace, count > 1 else { throw error }
+                // The older segments make room for the roll.
+                return try delete(first: count - 1, reason, now: now) + delete(first: 1, reason, now: now)
+            }
         }
         if config.isTiered {
             do {
@@ -146,21 +156,32 @@ extension Log {
                 guard error.isResourceShortage else { throw error }
             }
         }
-        try willDelete(below: segments[count].baseOffset)
+        let start = segments[count].baseOffset
+        var isRecorded = try willDelete(below: start)
         return try (0..<count).map { _ throws(DiskError) in
             let segment = try store.deleteFirst(removal: fileRemoval(after: now))
+            if !isRecorded { isRecorded = try willDelete(below: start) }
             return DeletedSegment(baseOffset: segment.baseOffset, sizeBytes: segment.size, reason: reason)
         }
     }
 
     /// Makes the decision durable first. Otherwise recovery would take the deletion for a loss, or restore part
     /// of a segment from the journal.
-    func willDelete(below offset: Offset) throws(DiskError) {
-        try store.manifest.advance(to: offset)
-        do throws(DiskError) { try checkpoints?.willDelete(topicPartition, topicID, below: offset) } catch {
-            // On a full disk, the manifest's name is the only record.
+    /// - Returns: false if the disk has no space for the checkpoint.
+    @discardableResult
+    func willDelete(below offset: Offset) throws(DiskError) -> Bool {
+        do throws(DiskError) {
+            try store.freeingSpace { () throws(DiskError) in
+                try store.manifest.advance(to: offset)
+                try checkpoints?.willDelete(topicPartition, topicID, below: offset)
+            }
+            return true
+        } catch {
             guard error.isResourceShortage else { throw error }
+            // The manifest's name is the only record then. An outdated one would report a loss.
+            if store.manifest.firstOffset ?? offset < offset { try store.manifest.discard() }
             try disk.sync(.directory(directory))
+            return false
         }
     }
 
@@ -171,11 +192,12 @@ extension Log {
     package var nextFileRemoval: Timestamp? { store.nextFileRemoval }
 
     /// Unlinks the files of segments that were deleted `file.delete.delay.ms` ago.
+    /// - Parameter isUrgent: the disk is full, so the delay does not apply.
     /// - Returns: `nextFileRemoval`.
-    package func removeDeletedFiles(now: Timestamp) throws(LogError) -> Timestamp? {
+    package func removeDeletedFiles(now: Timestamp, isUrgent: Bool = false) throws(LogError) -> Timestamp? {
         // A later deadline was set by a clock that has since been corrected.
         let latest = fileRemoval(after: now).milliseconds.adding(3_600_000)
-        do { try store.removeDeletedFiles { $0 <= now || $0.milliseconds > latest } } catch {
+        do { try store.removeDeletedFiles { isUrgent || $0 <= now || $0.milliseconds > latest } } catch {
             throw .disk(error)
         }
         return nextFileRemoval

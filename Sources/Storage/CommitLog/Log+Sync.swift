@@ -43,6 +43,17 @@ extension Log {
         return syncedOffset
     }
 
+    /// Whether `beginSync` without a checkpoint would do no file I/O.
+    package var beginsSyncInMemory: Bool {
+        store.syncs.beginsInMemory && !sequencer.hasEpochChange && tail?.unwrittenFrom == nil
+    }
+
+    /// Whether `syncCompleted` would do no file I/O.
+    package var completesSyncInMemory: Bool {
+        store.syncs.completesInMemory && !store.manifest.hasOlderGenerations
+            && snapshots.offsets.first ?? Offset(.max) >= store.segments[0].baseOffset
+    }
+
     /// Whether `flush.messages` or `flush.ms` requires an fsync.
     package func isFlushDue(now: Timestamp) -> Bool {
         if endOffset - syncedOffset >= config.flushMessages { return true }

@@ -35,7 +35,7 @@ package final class Log: @unchecked Sendable {
         sequencer = Sequencer(startOffset: startOffset)
         store = SegmentStore(
             disk: disk, directory: topicPartition.description, startOffset: startOffset,
-            hasManifest: checkpoints != nil)
+            hasManifest: checkpoints != nil, space: checkpoints?.space)
     }
 
     package var startOffset: Offset { sequencer.startOffset }
@@ -64,7 +64,7 @@ package final class Log: @unchecked Sendable {
 
     // MARK: - Idle logs
 
-    /// Recovery has opened the files, and a crash may have left blocks reserved.
+    /// Recovery has opened the files.
     func markRecovered() { isIdle = sizeBytes == 0 }
 
     func openWriter() -> SegmentWriter {

@@ -8,15 +8,18 @@ package import Vocabulary
 ///     gathering        where each key's last record is, as far as memory allows
 ///     rewriting        some segments at a time: to one file, synced; then in their place
 ///
-/// Small segments come together in one: else what is left of busy logs would be ever more files.
+/// Small segments come together in one: else what is left of busy logs would be ever more files. One that would outgrow its index is
+/// split: the batches that no longer fit are copied unchanged to a second segment, which the next round compacts.
 package struct LogCompaction {
     /// How a segment gets its place: under the partition's lock.
     package typealias Replace = (_ body: (Log) throws(LogError) -> Bool) throws(LogError) -> Bool
 
     /// Segments that are becoming one.
     private struct Rewrite {
-        let old: Range<Int>
+        var old: Range<Int>
         let fresh: Segment
+        /// After a split, the segment that follows `fresh`.
+        var rest: Segment?
         /// Where it is: in which of the old ones, and there.
         var segment: Int
         var position: Int64 = 0
@@ -34,6 +37,10 @@ package struct LogCompaction {
     private var isGathering = true
     private var nextSegment = 0
     private var rewrite: Rewrite?
+    /// A batch did not fit, so this round filters no more.
+    private var hasOverflowed = false
+    /// What an index can address.
+    var segmentBytesMax = Int64(Int32.max)
 
     package private(set) var bytesBefore: Int64 = 0
     package private(set) var bytesAfter: Int64 = 0
@@ -41,8 +48,6 @@ package struct LogCompaction {
     package private(set) var byteCount: Int64 = 0
 
     private static let chunk = 1 << 20
-    /// Half of what an index can address: recompression and delete horizons can enlarge batches.
-    private static let mergedBytesMax: Int64 = 1 << 30
 
     /// - Parameter bytesMax: of memory for the keys, `log.cleaner.dedupe.buffer.size`.
     package init(_ plan: CompactionPlan, _ reader: LogReader, bytesMax: Int, now: Timestamp) {
@@ -82,8 +87,8 @@ package struct LogCompaction {
     package mutating func giveUp() {
         guard let rewrite else { return }
         self.rewrite = nil
-        rewrite.fresh.close(disk)
-        discard(rewrite.old)
+        for segment in segments(of: rewrite) { segment.close(disk) }
+        discard(rewrite)
     }
 
     // MARK: - Which records stay
@@ -142,11 +147,18 @@ package struct LogCompaction {
         guard var current = rewrite else { return }
         let old = plan.segments[current.segment]
         if current.position < old.size {
-            let count = try copy(old, from: current.position, to: current.fresh, &current.hasChanged)
-            guard count > 0 else {
+            let (count, overflow) = try copy(old, from: current.position, to: current.rest ?? current.fresh, &current.hasChanged)
+            guard count > 0 || overflow != nil else {
                 throw LogError.corrupted(path: old.path, offset: old.baseOffset, position: current.position, detail: "the segment ends in the middle of a batch")
             }
             current.position += count
+            if let overflow {
+                (hasOverflowed, current.hasChanged) = (true, true)
+                current.old = current.old.lowerBound..<current.segment + (current.position == 0 ? 0 : 1)
+                rewrite = current
+                if current.position == 0 { return try finish(current, replace) }
+                current.rest = try Segment.create(disk, directory, overflow, suffix: LogPaths.cleaned, now: now)
+            }
         } else if current.segment + 1 < current.old.upperBound {
             (current.segment, current.position) = (current.segment + 1, 0)
         } else {
@@ -162,7 +174,8 @@ package struct LogCompaction {
         // A repair also runs on logs that retention deletes segment by segment.
         while plan.reason != .repair, end < plan.segments.count, plan.segments[end].baseOffset < gathered {
             size += plan.segments[end].size
-            guard size <= min(plan.config.segmentBytes, Self.mergedBytesMax),
+            // Half, because recompression and delete horizons can enlarge batches.
+            guard size <= min(plan.config.segmentBytes, segmentBytesMax / 2 + 1),
                 plan.segments[end].endOffset.value - first.baseOffset.value <= Int64(Int32.max)
             else { break }
             end += 1
@@ -176,11 +189,18 @@ package struct LogCompaction {
         let fresh = current.fresh
         let sizeBefore = old.reduce(0) { $0 + $1.size }
         bytesBefore += sizeBefore
-        bytesAfter += current.hasChanged ? fresh.size : sizeBefore
+        bytesAfter += current.hasChanged ? fresh.size + (current.rest?.size ?? 0) : sizeBefore
         nextSegment = current.old.upperBound
         guard current.hasChanged else { return giveUp() }
-        try fresh.seal(disk)
-        for file in fresh.files { try disk.sync(.file(file)) }
+        for segment in segments(of: current) {
+            try segment.seal(disk)
+            for file in segment.files { try disk.sync(.file(file)) }
+        }
+        let split = current.rest?.baseOffset
+        if let rest = current.rest {
+            try disk.rename(rest.path + LogPaths.cleaned, to: rest.path + LogPaths.split)
+            try disk.sync(.directory(directory))
+        }
         if let removed = filter?.takeRemoved(), !Canary.tombstonesIgnoreReplicas.isChosen { try recordRemoval(below: removed, replace) }
         let time = now
         var manifest: (file: FileID?, generation: Int) = (nil, 0)
@@ -188,7 +208,7 @@ package struct LogCompaction {
         // From here on a start finishes it.
         let isAnnounced = try replace { log throws(LogError) in
             do throws(DiskError) {
-                guard log.compaction.truncationCount == plan.truncationCount, try log.store.prepareReplacement(of: old, by: fresh) else { return false }
+                guard log.compaction.truncationCount == plan.truncationCount, try log.store.prepareReplacement(of: old, by: fresh, splitAt: split) else { return false }
                 manifest = (try log.store.manifest.openNewest(), log.store.manifest.generation)
                 return true
             } catch {
@@ -214,25 +234,42 @@ package struct LogCompaction {
             throw LogError.stale
         }
         rewrite = nil
-        fresh.close(disk)
+        for segment in segments(of: current) { segment.close(disk) }
         try disk.sync(.directory(directory))
+        if hasOverflowed { throw LogError.stale }
     }
+
+    private func segments(of rewrite: Rewrite) -> [Segment] { [rewrite.fresh] + (rewrite.rest.map { [$0] } ?? []) }
 
     private var directory: String { plan.topicPartition.description }
 
     /// Copies what stays of about a MiB.
-    /// - Returns: how many bytes of the old segment that was.
-    private mutating func copy(_ old: SegmentView, from start: Int64, to fresh: Segment, _ hasChanged: inout Bool) throws -> Int64 {
+    /// - Returns: how many bytes of the old segment that was, and the offset of the next batch if that does not fit.
+    private mutating func copy(
+        _ old: SegmentView, from start: Int64, to fresh: Segment, _ hasChanged: inout Bool
+    ) throws -> (count: Int64, overflow: Offset?) {
         var bytes = try disk.readBytes(old.log, at: start, count: Int(min(Int64(Self.chunk), old.size - start)))
         let first = try BatchHeader(bytes.span.bytes, at: 0)
         if first.sizeInBytes > bytes.count { bytes = try disk.readBytes(old.log, at: start, count: first.sizeInBytes) }
         var at = 0
         var out: [UInt8] = []
+        var overflow: Offset?
         while bytes.count - at >= BatchHeader.byteCount {
             let header = try BatchHeader(bytes.span.bytes, at: at)
             guard header.sizeInBytes <= bytes.count - at else { break }
             let batch = bytes.span.bytes.extracting(at..<at + header.sizeInBytes)
-            switch try keep(batch, header) {
+            let kept = try keep(batch, header)
+            let keptBytes =
+                switch kept {
+                case .unchanged: header.sizeInBytes
+                case .changed(let less): less.count
+                case .empty: 0
+                }
+            if case let used = fresh.size + Int64(out.count), used > 0, used + Int64(keptBytes) > segmentBytesMax, !hasOverflowed {
+                overflow = Offset(header.baseOffset)
+                break
+            }
+            switch kept {
             case .unchanged:
                 // The entry of a compacted transaction has no records left to hide, and misleads KafkaJS.
                 if !isFiltered(header), let entry = filter?.abortedEntry(endedBy: header) { fresh.aborted.append(entry) }
@@ -247,15 +284,14 @@ package struct LogCompaction {
             }
             at += header.sizeInBytes
         }
-        guard fresh.size + Int64(out.count) <= Int64(Int32.max) else { throw LogError.unfitting("the compacted segment would exceed 2 GiB") }
         try disk.writeBytes(out, to: fresh.log, at: fresh.size)
         fresh.size += Int64(out.count)
         byteCount += Int64(at + out.count)
-        return Int64(at)
+        return (Int64(at), overflow)
     }
 
     /// Later batches have not been indexed: an older value could outlive the tombstone that deletes it.
-    private func isFiltered(_ header: BatchHeader) -> Bool { plan.reason != .repair && header.baseOffset < gathered.value }
+    private func isFiltered(_ header: BatchHeader) -> Bool { plan.reason != .repair && !hasOverflowed && header.baseOffset < gathered.value }
 
     private mutating func keep(_ batch: RawSpan, _ header: BatchHeader) throws(RecordError) -> FilteredBatch {
         try check(batch, header)
@@ -297,11 +333,18 @@ package struct LogCompaction {
         }
     }
 
-    private func discard(_ old: Range<Int>) {
-        let base = plan.segments[old.lowerBound].baseOffset
-        for suffix in [".log", ".index", ".timeindex", ".txnindex"] { try? disk.remove(LogPaths.file(directory, base, suffix) + LogPaths.cleaned) }
+    private func discard(_ rewrite: Rewrite) {
+        for segment in segments(of: rewrite) {
+            for suffix in [".log", ".index", ".timeindex", ".txnindex"] { try? disk.remove(LogPaths.file(directory, segment.baseOffset, suffix) + LogPaths.cleaned) }
+        }
         // Where the old ones could not be put back it is all there is, and a start puts it in place.
-        guard disk.exists(plan.segments[old.lowerBound].path) else { return }
-        try? disk.remove(LogPaths.compacted(directory, base..<plan.segments[old.upperBound - 1].endOffset))
+        guard disk.exists(rewrite.fresh.path) else { return }
+        let compacted = LogPaths.compacted(directory, rewrite.fresh.baseOffset..<(rewrite.rest?.baseOffset ?? plan.segments[rewrite.old.upperBound - 1].endOffset))
+        guard let rest = rewrite.rest else { return (try? disk.remove(compacted)) ?? () }
+        if disk.exists(rest.path) { return }
+        // A crash must never leave the first half of a split without the second.
+        for path in [compacted, rest.path + LogPaths.split] {
+            guard (try? disk.sync(.directory(directory))) != nil, (try? disk.remove(path)) != nil else { return }
+        }
     }
 }

@@ -145,7 +145,8 @@ extension LogDirectory {
         completion.withLock { $0 = outcome }
     }
 
-    private func forgetJournal() throws(DiskError) {
+    /// Call once the segments have all that the journal has. The next start then needs no journal.
+    package func forgetJournal() throws(DiskError) {
         try stopExpectingJournal()
         guard disk.exists(JournalReference.fileName) else { return }
         try disk.remove(JournalReference.fileName)

@@ -15,6 +15,11 @@ extension LogDirectory {
         try disk.list("").filter(\.isDirectory).compactMap { partition(named: $0.name) }.sorted()
     }
 
+    /// The partition whose directory holds the file.
+    package static func partition(owning path: String) -> TopicPartition? {
+        path.split(separator: "/").dropLast().last.flatMap { partition(named: String($0)) }
+    }
+
     /// `orders-0` is partition 0 of `orders`; names of deleted and stray directories are none.
     static func partition(named name: String) -> TopicPartition? {
         guard let dash = name.utf8.lastIndex(of: UInt8(ascii: "-")), dash != name.startIndex else {
@@ -49,9 +54,18 @@ extension LogDirectory {
 
     /// Renames a partition's directory out of the way, to be removed later. Slices of its log stay readable until
     /// then.
-    /// - Returns: the new name.
-    package func markDeleted(_ partition: TopicPartition, topicID: TopicID) throws(DiskError) -> String {
-        try setAside(partition, topicID, Self.deletedSuffix)
+    /// - Returns: the new name. Nil if the disk had no space for the rename, and the directory is already removed.
+    package func markDeleted(_ partition: TopicPartition, topicID: TopicID) throws(DiskError) -> String? {
+        try disk.waitingForDescriptors { () throws(DiskError) in
+            do throws(DiskError) { return try setAside(partition, topicID, Self.deletedSuffix) } catch {
+                guard error.reason == .noSpace else { throw error }
+                // After a crash, partition.metadata must still say whose the remaining segments are.
+                for entry in try disk.list("\(partition)") where entry.name.hasSuffix(".log") { try disk.remove("\(partition)/\(entry.name)") }
+                try disk.removeDirectory("\(partition)")
+                try disk.sync(.directory(""))
+                return nil
+            }
+        }
     }
 
     /// Sets a directory aside that belongs to no topic known to the cluster. It is never deleted by us: what the

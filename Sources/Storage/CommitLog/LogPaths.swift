@@ -9,6 +9,8 @@ enum LogPaths {
     static let cleaned = ".cleaned"
     /// What it has finished, and is about to put in the place of the segments between two offsets.
     static let compacted = ".compacted"
+    /// The segment that follows a `compacted` one, if that has outgrown the segment it replaces.
+    static let split = ".split"
     /// In a log's directory while it is copied there from another log directory.
     static let incomplete = "incomplete-copy"
 

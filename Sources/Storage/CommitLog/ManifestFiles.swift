@@ -53,6 +53,8 @@ final class ManifestFiles {
     /// Segments below this offset were deleted on purpose. Nil: there is no manifest file.
     var firstOffset: Offset? { names.last?.firstOffset }
 
+    var hasOlderGenerations: Bool { names.count > 1 }
+
     private func path(_ name: Name) -> String { directory + "/" + name.text }
 
     func load(_ found: [Name]) throws(DiskError) {

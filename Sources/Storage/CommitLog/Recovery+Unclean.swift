@@ -78,10 +78,12 @@ extension Recovery {
         if let point = start.recoveryPoint, end < point {
             report.warnings.append("the log ends at offset \(end), but was fsynced up to \(point)")
         }
-        finishActive()
+        // The crash may have left blocks reserved, which no budget counts.
+        if log.active.size > 0 { try disk.truncate(log.active.log, to: log.active.size) }
         if !areEpochsKnown, point > log.segments[0].baseOffset { try rebuildEpochs() }
         log.sequencer.setEnd(end)
         try rebuildProducers(abortedFrom: log.recoveryPoint)
+        try log.snapshots.rewrite(after: log.recoveryPoint, in: log.store)
         if log.endOffset > log.syncedOffset { log.store.syncs.appended(at: now) }
     }
 
@@ -94,7 +96,15 @@ extension Recovery {
         try handle(check?.missingTail(after: end, in: segment.baseOffset, size: segment.size))
     }
 
-    private func finishActive() { log.active.reservedUpTo = -1 }
+    /// Makes the next fsync cover bytes that may be in the page cache only, and marked clean.
+    private func rewrite(_ segment: Segment, from position: Int64, hasGrown: Bool) throws(DiskError) {
+        if Canary.trustsPageCache.isChosen { return }
+        try disk.rewrite(segment.log, from: position)
+        for file in segment.indexes.files { disk.discardWriteErrors(of: file) }
+        // Later index entries are rebuilt, but the last time entry can be younger than the offset that it names.
+        guard hasGrown, let times = segment.times.file else { return }
+        try disk.rewrite(times, from: Int64(max(0, segment.times.flushedCount - 1) * TimeEntry.byteCount))
+    }
 
     /// A segment below the recovery point: its batches are trusted, its index is looked at.
     private mutating func checkSealed(_ segment: Segment, next: Offset) throws -> Offset {
@@ -174,6 +184,8 @@ extension Recovery {
             segment.areTimesKnown = true
         }
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: Int(min(256 << 10, segment.size)))
+        // The replay has just written and fsynced what the journal had.
+        var (durableBytes, checkpointedBytes) = (position, position)
         scan: while true {
             var found = try scanner.checkedHeader(at: position)
             if case .batch(let header) = found {
@@ -196,11 +208,13 @@ extension Recovery {
                 position += Int64(header.sizeInBytes)
                 report.batchesScanned += 1
                 report.bytesScanned += Int64(header.sizeInBytes)
+                if end <= start.durableOffset ?? 0 { durableBytes = position }
             case .damaged(let detail):
                 if try !cutFill(segment, at: position) { try cutOrReport(index, at: position, end, detail) }
                 break scan
             }
         }
+        try rewrite(segment, from: durableBytes, hasGrown: next != nil || position > checkpointedBytes)
         if index < log.segments.count - 1 {
             try log.indexes.seal(segment)
             log.store.syncs.add(segment.log)

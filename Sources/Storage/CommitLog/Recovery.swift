@@ -108,6 +108,12 @@ struct Recovery {
             }
             bases.append(base)
         }
+        for base in inventory.splits {
+            let path = LogPaths.file(log.directory, base, ".log")
+            try disk.rename(path + LogPaths.split, to: path)
+            try disk.sync(.directory(log.directory))
+            bases.append(base)
+        }
         for range in inventory.compacted { try finishCompaction(of: range, &bases) }
         bases.sort()
         try removeDeleted(&bases)

@@ -3,12 +3,18 @@ package import Vocabulary
 
 /// Saves the records that a truncation is about to remove. Valid until the log changes.
 package struct SavedTailWriter {
+    /// Bytes of a segment, and the name of their copy.
+    struct Part {
+        let segment: Segment
+        let range: Range<Int64>
+        let baseOffset: Offset
+        var suffix: String = ".log"
+    }
+
     private let log: Log
     private let segments: SegmentList
 
     package init(_ log: Log) { (self.log, segments) = (log, log.segments) }
-
-    private var disk: any Disk { segments.disk }
 
     /// Durably copies the batches from `offset` on into a directory next to the log's. Waits for the disk.
     ///
@@ -20,62 +26,74 @@ package struct SavedTailWriter {
         -> String
     {
         var parts = segments[segments.index(for: offset)...].map {
-            (segment: $0, position: Int64(0), baseOffset: $0.baseOffset)
+            Part(segment: $0, range: 0..<$0.size, baseOffset: $0.baseOffset)
         }
-        if offset > parts[0].baseOffset {
-            let place = try segments.batch(at: offset, in: parts[0].segment)
-            parts[0].position = place?.position ?? parts[0].segment.size
-            parts[0].baseOffset = place.map { Offset($0.baseOffset) } ?? offset
+        if case let first = parts[0].segment, offset > first.baseOffset {
+            let place = try segments.batch(at: offset, in: first)
+            parts[0] = Part(
+                segment: first, range: (place?.position ?? first.size)..<first.size,
+                baseOffset: place.map { Offset($0.baseOffset) } ?? offset)
         }
+        do throws(DiskError) {
+            let name = try Self.save(
+                parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: mayBeAcknowledged,
+                on: segments.disk, now: now)
+            log.checkpoints?.savedTails.add(name, mayBeAcknowledged ? .unresolved : .expendable)
+            return name
+        } catch {
+            throw .disk(error)
+        }
+    }
+
+    @_optimize(none)
+    static func save(
+        _ parts: [Part], of partition: TopicPartition, _ topicID: TopicID, from offset: Offset,
+        isUnresolved: Bool, on disk: any Disk, now: Timestamp
+    ) throws(DiskError) -> String {
         var savedAt = now.milliseconds
-        while disk.exists(SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)) {
-            savedAt += 1
-        }
-        let name = SavedTails.name(log.topicPartition, from: offset, savedAt: savedAt)
+        while disk.exists(SavedTails.name(partition, from: offset, savedAt: savedAt)) { savedAt += 1 }
+        let name = SavedTails.name(partition, from: offset, savedAt: savedAt)
         // Under this name, the next start removes what a crash leaves of the copy.
         let temporary = name + LogDirectory.deletedSuffix
         do throws(DiskError) {
-            let byteCount = parts.reduce(0) { $0 + $1.segment.size - $1.position }
-            guard try byteCount <= disk.space().available / 2 else {
+            let byteCount = parts.reduce(0) { $0 + $1.range.count }
+            guard try Int64(byteCount) <= disk.space().available / 2 else {
                 throw DiskError(
                     .noSpace, "save", name, detail: "\(byteCount) bytes are more than half of the free space")
             }
             try disk.createDirectory(temporary)
-            for part in parts where part.position < part.segment.size {
-                let path = LogPaths.file(temporary, part.baseOffset, ".log")
-                try copy(part.segment, from: part.position, to: path)
-            }
+            for part in parts where !part.range.isEmpty { try copy(part, into: temporary, disk) }
             let origin = SavedTailOrigin(
-                partition: log.topicPartition, topicID: log.topicID, byteCount: byteCount)
-            try write(origin, into: temporary)
-            if mayBeAcknowledged {
-                try MarkerFile(name: SavedTails.unresolvedMarker, in: temporary).set(on: disk)
-            }
+                partition: partition, topicID: topicID,
+                byteCount: parts.reduce(0) { $0 + Int64($1.suffix == ".log" ? $1.range.count : 0) })
+            try write(origin, into: temporary, disk)
+            if isUnresolved { try MarkerFile(name: SavedTails.unresolvedMarker, in: temporary).set(on: disk) }
             try disk.rename(temporary, to: name)
             try disk.sync(.directory(name))
             try disk.sync(.directory(""))
         } catch {
             for path in [temporary, name] { try? disk.removeDirectory(path) }
-            throw .disk(error)
+            throw error
         }
-        log.checkpoints?.savedTails.add(name, mayBeAcknowledged ? .unresolved : .expendable)
         return name
     }
 
-    private func write(_ origin: SavedTailOrigin, into directory: String) throws(DiskError) {
+    private static func write(_ origin: SavedTailOrigin, into directory: String, _ disk: any Disk)
+        throws(DiskError)
+    {
         let file = try disk.writeWhole(directory + "/" + SavedTailOrigin.fileName, origin.encode())
         defer { disk.close(file) }
         try disk.sync(.file(file))
     }
 
-    private func copy(_ segment: Segment, from start: Int64, to path: String) throws(DiskError) {
-        let file = try disk.writeWhole(path, [])
+    private static func copy(_ part: Part, into directory: String, _ disk: any Disk) throws(DiskError) {
+        let file = try disk.writeWhole(LogPaths.file(directory, part.baseOffset, part.suffix), [])
         defer { disk.close(file) }
         let chunk = 1 << 20
-        for position in stride(from: start, to: segment.size, by: chunk) {
-            let count = min(chunk, Int(segment.size - position))
-            let bytes = try segment.file.readBytes(at: position, count: count, disk)
-            try disk.writeBytes(bytes, to: file, at: position - start)
+        for position in stride(from: part.range.lowerBound, to: part.range.upperBound, by: chunk) {
+            let count = min(chunk, Int(part.range.upperBound - position))
+            let bytes = try part.segment.file.readBytes(at: position, count: count, disk)
+            try disk.writeBytes(bytes, to: file, at: position - part.range.lowerBound)
         }
         try disk.sync(.file(file))
     }

@@ -47,37 +47,42 @@ extension Segment {
             - min(Int64.random(in: 0..<config.segmentJitterMs, using: &generator), config.segmentMs)
     }
 
-    /// On ext4, appends into allocated blocks cost a fifth to a third less. A failure does no harm.
-    func preallocate(_ config: LogConfig, _ disk: any Disk) {
-        if config.fillsAhead { return fillWithZeros(config, disk) }
-        let step = config.reserveStepBytes
-        guard step > 0, size >= step / 16, size + step / 4 > reservedUpTo else { return }
-        reserve(upTo: min(config.segmentBytes, size + (size >= 16 * step ? 4 * step : step)), disk)
-    }
-
-    func reserve(upTo end: Int64, _ disk: any Disk) {
-        guard end > reservedUpTo else { return }
-        (isReserved, reservedUpTo) = (disk.reserve(log, upTo: end), end)
-    }
-
     /// The tail takes only bytes whose blocks are allocated, so that neither its write nor a replay of the journal
-    /// after a kill can find the disk full. A small segment doubles its reservation.
-    func reserveForTail(_ byteCount: Int, _ budget: TailBudget, _ disk: any Disk) -> Bool {
-        let end = size + Int64(byteCount)
-        if end > reservedUpTo {
-            reserve(upTo: end + min(max(end, budget.reservationBytesMin), Int64(SegmentTail.bytesMax)), disk)
-        }
-        return isReserved
+    /// after a kill can find the disk full.
+    func tailHasRoom(for byteCount: Int, _ budget: TailBudget) -> Bool {
+        isReserved && size + Int64(byteCount) <= reservedUpTo && budget.hasRoom(for: byteCount)
+            && Int(size - (tail?.unwrittenFrom ?? size)) + byteCount <= SegmentTail.bytesMax
     }
 
-    /// The tail must be written.
+    /// Reserves blocks for an append and those after it, for the tail and because ext4 then writes a fifth to a
+    /// third faster. A small segment doubles its reservation. A failure does no harm.
+    func preallocate(
+        for byteCount: Int, _ config: LogConfig, tail budget: TailBudget?, _ space: ReservedSpace?,
+        _ disk: any Disk
+    ) {
+        let (end, step) = (size + Int64(byteCount), config.reserveStepBytes)
+        guard end > reservedUpTo, !config.fillsAhead else { return }
+        var ahead = budget.map { min(max(end, $0.reservationBytesMin), Int64(SegmentTail.bytesMax)) } ?? 0
+        if step > 0, end >= step / 16 { ahead = end >= 16 * step ? 4 * step : step }
+        ahead = min(config.preallocate ? .max : ahead, config.segmentBytes - end)
+        grant = nil
+        if let space, ahead > 0 {
+            grant = space.grant(upTo: ahead)
+            ahead = grant?.byteCount ?? 0
+        }
+        if ahead > 0 { (isReserved, reservedUpTo) = (disk.reserve(log, upTo: end + ahead), end + ahead) }
+    }
+
     func releaseReservation(_ disk: any Disk) throws(DiskError) {
-        if reservedUpTo < 0 || reservedUpTo > size { try disk.truncate(log, to: size) }
+        if reservedUpTo > size {
+            try tail?.flush()
+            try disk.truncate(log, to: size)
+        }
         reservedUpTo = 0
     }
 
     /// Keeps about a quarter of the segment's size ahead. The next append or fsync reports a failing disk.
-    private func fillWithZeros(_ config: LogConfig, _ disk: any Disk) {
+    func fillWithZeros(_ config: LogConfig, _ disk: any Disk) {
         let ahead = min(max(size / 4, Self.zeroFillBytes.lowerBound), Self.zeroFillBytes.upperBound)
         let (start, end) = (max(size, reservedUpTo), min(config.segmentBytes, size + ahead))
         guard size + ahead / 2 > reservedUpTo, start < end else { return }

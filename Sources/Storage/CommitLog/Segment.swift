@@ -29,8 +29,9 @@ final class Segment {
     let createdAt: Timestamp
     /// It held batches before `createdAt`.
     let isReopened: Bool
-    /// Blocks are set aside up to here; beyond `size` they must be given back. -1: unknown, since before a crash.
-    var reservedUpTo: Int64 = 0
+    /// Blocks are set aside up to here; beyond `size` they must be given back.
+    var reservedUpTo: Int64 = 0 { didSet { if reservedUpTo == 0 { grant = nil } } }
+    var grant: ReservedSpace.Grant?
     /// The last reservation succeeded.
     var isReserved = false
     /// So far its bytes have begun to be written to the disk; nil: nobody cared yet.

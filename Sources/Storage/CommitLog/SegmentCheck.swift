@@ -118,7 +118,11 @@ struct SegmentCheck {
     func explainsGap(after segment: Segment, next: Offset) -> Bool? {
         guard let manifest else { return nil }
         if next <= startOffset { return true }
-        return manifest[segment.baseOffset].map { $0.endOffset == next && $0.size == segment.size } ?? false
+        // The second half of a split has no entry until the next manifest.
+        guard let entry = manifest[segment.baseOffset] else {
+            return manifest.entries.contains { $0.endOffset == segment.baseOffset }
+        }
+        return entry.endOffset == next && entry.size == segment.size
     }
 
     func hasShortenedIndex(_ segment: Segment) throws(DiskError) -> Bool {

@@ -21,14 +21,16 @@ final class SegmentStore {
     /// Without deleted segments, even while their files remain.
     private(set) var sizeBytes: Int64 = 0
     private let hasManifest: Bool
+    private let space: ReservedSpace?
     /// A failed append may have left bytes after the end of the active segment.
-    private var hasTrailingBytes: Bool = false
+    private(set) var hasTrailingBytes: Bool = false
     private var deleted: [(paths: [String], due: Timestamp)] = []
     /// A compacted segment that is about to replace others.
     @Indirect private var replacement: (path: String, entry: SegmentManifest.Entry)?
 
     /// - Parameter hasManifest: false for the metadata log, which the quorum verifies.
-    init(disk: any Disk, directory: String, startOffset: Offset, hasManifest: Bool) {
+    init(disk: any Disk, directory: String, startOffset: Offset, hasManifest: Bool, space: ReservedSpace?) {
+        self.space = space
         (self.disk, self.directory, self.hasManifest) = (disk, directory, hasManifest)
         syncs = SyncTracker(at: startOffset)
         manifest = ManifestFiles(disk: disk, directory: directory)
@@ -152,8 +154,10 @@ final class SegmentStore {
         // Created first, so that a full disk cannot leave the log without an active segment.
         let next = directory + "/next-segment.tmp"
         if offset != nil {
-            disk.close(
-                try disk.waitingForDescriptors { () throws(DiskError) in try disk.open(next, .create) })
+            try freeingSpace { () throws(DiskError) in
+                disk.close(
+                    try disk.waitingForDescriptors { () throws(DiskError) in try disk.open(next, .create) })
+            }
         }
         for segment in segments[index...].reversed() {
             try delete(segment, removal: removal)
@@ -161,7 +165,14 @@ final class SegmentStore {
         }
         let obsolete = index..<segments.count
         if let offset {
-            try disk.rename(next, to: LogPaths.file(directory, offset, ".log"))
+            do throws(DiskError) {
+                try freeingSpace { () throws(DiskError) in
+                    try disk.rename(next, to: LogPaths.file(directory, offset, ".log"))
+                }
+            } catch {
+                // The log has no active segment now, and only recovery can give it one.
+                throw DiskError(.offline, error.operation, error.path, detail: "\(error)")
+            }
 
             try disk.waitingForDescriptors { () throws(DiskError) in try createSegment(at: offset, now: now) }
         }
@@ -183,13 +194,18 @@ final class SegmentStore {
         return segments.removeFirst()
     }
 
-    /// Renames the files, which stay readable for responses in progress until `removal`.
+    /// Renames the files, which stay readable for responses in progress until `removal`. On a full disk, it
+    /// unlinks them at once.
     private func delete(_ segment: Segment, removal: Timestamp) throws(DiskError) {
         var renamed: [String] = []
         for path in paths(of: segment.baseOffset) {
             do {
                 try disk.rename(path, to: path + LogPaths.deleted)
                 renamed.append(path + LogPaths.deleted)
+            } catch  where error.reason == .noSpace {
+                // The indexes go first: one without its segment would look like a loss.
+                for path in paths(of: segment.baseOffset).reversed() + renamed { try disk.remove(path) }
+                return forget(segment)
             } catch {
                 guard error.reason == .notFound else { throw error }
             }
@@ -203,6 +219,18 @@ final class SegmentStore {
         sizeBytes -= segment.size
         for file in segment.files { syncs.forget(file) }
         syncs.directoryChanged()
+    }
+
+    /// Runs a step of a deletion. If the disk is full, frees what is at hand and repeats it.
+    func freeingSpace(_ step: () throws(DiskError) -> Void) throws(DiskError) {
+        do { try step() } catch {
+            guard error.reason == .noSpace else { throw error }
+            try removeDeletedFiles { _ in true }
+            try space?.releaseReserve()
+            // A file system may reuse blocks only after it has committed their release.
+            try disk.sync(.directory(directory))
+            try step()
+        }
     }
 
     var nextFileRemoval: Timestamp? { deleted.first?.due }
@@ -223,11 +251,14 @@ final class SegmentStore {
 
     /// Names the compacted segment after the range that it replaces, so that recovery can finish the job.
     /// - Returns: false if one of the old segments has changed or is gone.
-    func prepareReplacement(of old: ArraySlice<SegmentView>, by new: Segment) throws(DiskError) -> Bool {
+    /// - Parameter split: where the new segment ends, if a second one has the remaining batches.
+    func prepareReplacement(of old: ArraySlice<SegmentView>, by new: Segment, splitAt split: Offset? = nil)
+        throws(DiskError) -> Bool
+    {
         guard let first = old.first, let last = old.last, range(of: old) != nil else { return false }
-        let path = LogPaths.compacted(directory, first.baseOffset..<last.endOffset)
+        let path = LogPaths.compacted(directory, first.baseOffset..<(split ?? last.endOffset))
         try disk.rename(first.path + LogPaths.cleaned, to: path)
-        replacement = (path, try SegmentManifest.Entry(new, end: last.endOffset, disk))
+        replacement = (path, try SegmentManifest.Entry(new, end: split ?? last.endOffset, disk))
         try updateManifest(force: true)
         return true
     }
@@ -241,32 +272,46 @@ final class SegmentStore {
     @_optimize(none)
     func replace(_ old: ArraySlice<SegmentView>, now: Timestamp, removal: Timestamp) throws(DiskError) -> Bool
     {
-        guard let first = old.first, let compacted = replacement?.path, let range = range(of: old) else {
+        guard let first = old.first, let (compacted, entry) = replacement, let range = range(of: old) else {
             return false
         }
         replacement = nil
         let oldPaths = old.flatMap { paths(of: $0.baseOffset) }.filter(disk.exists)
-        let indexPaths = paths(of: first.baseOffset).dropFirst().filter { disk.exists($0 + LogPaths.cleaned) }
-        var renames: [(from: String, to: String)] = oldPaths.map { ($0, $0 + LogPaths.deleted) }
-        renames += indexPaths.map { ($0 + LogPaths.cleaned, $0) }
-        renames.append((compacted, first.path))
-        var doneCount = 0
-        let new: Segment
-        do throws(DiskError) {
-            for (from, to) in renames {
-                try disk.rename(from, to: to)
-                doneCount += 1
+        let isSplit = entry.endOffset != old.last?.endOffset
+        var done: [(from: String, to: String)] = []
+        func rename(_ from: String, to: String) throws(DiskError) {
+            try disk.rename(from, to: to)
+            done.append((from, to))
+        }
+        func placeIndexes(at base: Offset) throws(DiskError) {
+            for path in paths(of: base).dropFirst() where disk.exists(path + LogPaths.cleaned) {
+                try rename(path + LogPaths.cleaned, to: path)
             }
-            let hasAborted = indexPaths.contains { $0.hasSuffix(".txnindex") }
-            new = try Segment.open(disk, directory, first.baseOffset, hasAborted: hasAborted, now: now)
+        }
+        var new: [Segment] = []
+        do throws(DiskError) {
+            for path in oldPaths { try rename(path, to: path + LogPaths.deleted) }
+            if isSplit {
+                let path = paths(of: entry.endOffset)[0]
+                try rename(path + LogPaths.split, to: path)
+                try placeIndexes(at: entry.endOffset)
+                try disk.sync(.directory(directory))
+            }
+            try placeIndexes(at: first.baseOffset)
+            try rename(compacted, to: first.path)
+            for base in [first.baseOffset] + (isSplit ? [entry.endOffset] : []) {
+                let hasAborted = done.contains { $0.to == paths(of: base).last }
+                new.append(try Segment.open(disk, directory, base, hasAborted: hasAborted, now: now))
+            }
         } catch {
-            for (from, to) in renames[..<doneCount].reversed() { try? disk.rename(to, to: from) }
+            for segment in new { segment.close(disk) }
+            for (from, to) in done.reversed() { try? disk.rename(to, to: from) }
             throw error
         }
         deleted.append((oldPaths.map { $0 + LogPaths.deleted }, removal))
         for segment in segments[range] { forget(segment) }
-        segments.replaceSubrange(range, with: [new])
-        sizeBytes += new.size
+        segments.replaceSubrange(range, with: new)
+        sizeBytes += new.reduce(0) { $0 + $1.size }
         return true
     }
 

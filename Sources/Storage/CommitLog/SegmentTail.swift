@@ -7,7 +7,7 @@ import Vocabulary
 /// Only the log appends. Any thread may read or flush, and neither appends nor reads wait for a flush. Bytes
 /// leave memory only after their write, so a reader finds each in one place or the other.
 package final class SegmentTail: Sendable {
-    private static let blockBytes: Int = 4096
+    static let blockBytes: Int = 4096
     /// Limits the write that an append or an fsync may have to make first.
     static let bytesMax: Int = 2 << 20
 
@@ -56,18 +56,15 @@ package final class SegmentTail: Sendable {
     package var unwrittenFrom: Int64? { state.withLock { $0.unwritten.first } }
 
     /// Copies the pieces, which have `byteCount` bytes in all.
-    /// - Returns: false if this tail or the budget is full.
-    func append(_ pieces: ArraySlice<UnsafeRawBufferPointer>, byteCount: Int, at position: Int64) -> Bool {
+    func append(_ pieces: ArraySlice<UnsafeRawBufferPointer>, byteCount: Int, at position: Int64) {
         nonisolated(unsafe) let pieces = pieces
-        return state.withLock { state in
+        state.withLock { state in
             if state.unwritten.isEmpty { (state.origin, state.unwritten) = (position, position..<position) }
             invariant(
                 position == state.unwritten.upperBound, "an append at \(position) does not continue the tail")
             let needed = Int(position - state.origin) + byteCount
             let missing = max(0, (needed + Self.blockBytes - 1) / Self.blockBytes - state.blocks.count)
-            guard needed <= Self.bytesMax, missing == 0 || budget.reserve(missing * Self.blockBytes) else {
-                return false
-            }
+            if missing > 0 { budget.reserve(missing * Self.blockBytes) }
             for _ in 0..<missing { state.blocks.append(.allocate(byteCount: Self.blockBytes, alignment: 16)) }
             var end = position
             for piece in pieces {
@@ -80,7 +77,6 @@ package final class SegmentTail: Sendable {
                 end += Int64(piece.count)
             }
             state.unwritten = state.unwritten.lowerBound..<end
-            return true
         }
     }
 
@@ -104,6 +100,7 @@ package final class SegmentTail: Sendable {
 
     /// Writes everything to the file, without an fsync. After an error the bytes stay in memory.
     package func flush() throws(DiskError) {
+        if unwrittenFrom == nil { return }
         try writeLock.withLock { _ throws(DiskError) in
             let taken = state.withLock { $0 }
             if taken.unwritten.isEmpty { return }

@@ -48,7 +48,7 @@ final class SegmentWriter {
     }
 
     /// Appends the staged batches to the active segment.
-    /// - Parameter budget: lets them stay in the tail. Without one, the file gets them and everything before them.
+    /// - Parameter budget: keeps them in the tail, which must have room. Without one, the file gets them and everything before them.
     func write(to store: SegmentStore, budget: TailBudget?, indexInterval: Int, now: Timestamp)
         throws(DiskError)
     {
@@ -56,11 +56,10 @@ final class SegmentWriter {
         if budget == nil { try segment.tail?.flush() }
         guard let end = staged.last?.nextOffset else { return }
         let range = (written.last?.pieces.upperBound ?? 0)..<pieces.count
-        let tail = budget.flatMap {
-            segment.reserveForTail(stagedBytes, $0, store.disk) ? segment.makeTail(store.disk, $0) : nil
-        }
-        if tail?.append(pieces[range], byteCount: stagedBytes, at: segment.size) != true {
-            try segment.tail?.flush()
+        if let budget {
+            segment.makeTail(store.disk, budget).append(
+                pieces[range], byteCount: stagedBytes, at: segment.size)
+        } else {
             try store.disk.write(
                 written.isEmpty ? pieces : Array(pieces[range]), to: segment.log, at: segment.size)
         }

@@ -16,6 +16,15 @@ struct SnapshotFiles {
         store.syncs.directoryChanged()
     }
 
+    /// For recovery: the write-back of the snapshots after the recovery point may have failed.
+    func rewrite(after recoveryPoint: Offset, in store: SegmentStore) throws(DiskError) {
+        for offset in offsets where offset > recoveryPoint {
+            let file = try store.disk.open(path(offset, store), .existing)
+            store.syncs.add(file, closing: true)
+            try store.disk.rewrite(file)
+        }
+    }
+
     /// Nil if the snapshot is missing or corrupt.
     func read(at offset: Offset, in store: SegmentStore, now: Timestamp) throws(DiskError) -> ProducerStates?
     {

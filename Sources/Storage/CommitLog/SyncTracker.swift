@@ -51,6 +51,12 @@ final class SyncTracker {
     }
     var pending: [LogSync] { inFlight.map(\.sync) }
     var fileCount: Int { files.count }
+    /// The next fsync needs neither an epoch checkpoint nor a manifest.
+    var beginsInMemory: Bool { !isDirectoryDirty && !epochs.isUnwritten }
+    /// No fsync in flight has files to rename, close or supersede afterwards.
+    var completesInMemory: Bool {
+        inFlight.allSatisfy { $0.filesToClose.isEmpty && $0.recoveryPoint <= recoveryPoint }
+    }
 
     // MARK: - Changes
 
@@ -154,9 +160,16 @@ final class SyncTracker {
         if let version = done.renamedEpochs { epochs.becameDurable(version) }
         if done.coversRoot { isDirectoryDurable = true }
         if let (path, version) = done.writtenEpochs {
-            try store.disk.rename(path, to: store.directory + "/" + LogPaths.epochs)
-            epochs.renamed(version)
-            isDirectoryDirty = true
+            do throws(DiskError) {
+                try store.disk.rename(path, to: store.directory + "/" + LogPaths.epochs)
+                epochs.renamed(version)
+                isDirectoryDirty = true
+            } catch {
+                // Only the recovery point waits for space.
+                guard error.isResourceShortage else { throw error }
+                epochs.renameFailed()
+                try store.disk.remove(path)
+            }
         }
         syncedOffset = max(syncedOffset, done.upTo)
         let moves = done.recoveryPoint > recoveryPoint

@@ -20,11 +20,10 @@ package final class TailBudget: Sendable {
 
     package func pressureHandled() { isPressureReported.store(false, ordering: .relaxed) }
 
-    func reserve(_ byteCount: Int) -> Bool {
-        if used.add(byteCount, ordering: .relaxed).newValue <= bytesMax { return true }
-        release(byteCount)
-        return false
-    }
+    /// Concurrent appends can exceed the limit, each by its own size.
+    func hasRoom(for byteCount: Int) -> Bool { usedBytes + byteCount + SegmentTail.blockBytes <= bytesMax }
+
+    func reserve(_ byteCount: Int) { used.add(byteCount, ordering: .relaxed) }
 
     func release(_ byteCount: Int) { used.subtract(byteCount, ordering: .relaxed) }
 }

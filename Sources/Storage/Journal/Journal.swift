@@ -74,9 +74,10 @@ package final class Journal: Sendable {
         var besides: Int64 = 0
         var isRoundUnderWay = false
         var groupCommit = GroupCommit()
+        var isAbandoned = false
 
         var isFillingDue: Bool {
-            !filling.isEmpty && underWay.count < JournalFormat.writesAtOnce && (underWay.isEmpty || filling.count >= groupCommit.thresholdBytes)
+            !isAbandoned && !filling.isEmpty && underWay.count < JournalFormat.writesAtOnce && (underWay.isEmpty || filling.count >= groupCommit.thresholdBytes)
         }
 
         func isGrowthDue(_ settings: Settings) -> Bool {
@@ -86,7 +87,7 @@ package final class Journal: Sendable {
         }
 
         func isRoundDue(_ settings: Settings, size: Int64) -> Bool {
-            !isRoundUnderWay && (ring.neededBytes >= (ring.wrappedSize ?? size) / 2 || besides >= settings.bytesMax / 2)
+            !isAbandoned && !isRoundUnderWay && (ring.neededBytes >= (ring.wrappedSize ?? size) / 2 || besides >= settings.bytesMax / 2)
         }
 
         /// Closes the filling buffer, and gives it its place in the file.
@@ -144,6 +145,9 @@ package final class Journal: Sendable {
         do throws(DiskError) {
             let block = Int64(JournalFormat.blockBytes)
             var end = try disk.size(file) / block * block
+            // Pages whose write-back failed in an earlier process must not be reused.
+            disk.discardWriteErrors(of: file)
+            disk.dropCache(file, in: 0..<end)
             if end > settings.bytesMax {
                 try disk.truncate(file, to: settings.bytesMax)
                 end = settings.bytesMax
@@ -195,6 +199,7 @@ package final class Journal: Sendable {
         let more = entries.reduce(0) { $0 + JournalFormat.byteCount(of: $1.entry) }
         nonisolated(unsafe) var space = UnsafeMutableRawBufferPointer(start: nil, count: 0)
         let reserved = update { state -> (buffer: JournalBuffer, number: UInt64)? in
+            if state.isAbandoned { return nil }
             // A burst can exceed one write, and a refusal would cost an fsync for each of its partitions.
             if state.filling.count + more > settings.writeBytesMax, !state.filling.isEmpty, state.underWay.count < JournalFormat.writesAtOnce {
                 state.seal()
@@ -262,6 +267,20 @@ package final class Journal: Sendable {
             }
         }
     }
+
+    /// All writes up to this number are on the disk.
+    package var durableWrite: UInt64 { state.withLock { $0.durable } }
+
+    /// Takes no more entries, because its device has failed. Those that are not durable yet never will be.
+    /// - Returns: false if it was abandoned before.
+    package func abandon() -> Bool {
+        update { state in
+            state.cannotGrow = true
+            return !exchange(&state.isAbandoned, with: true)
+        }
+    }
+
+    package var isAbandoned: Bool { state.withLock { $0.isAbandoned } }
 
     // MARK: - Room
 

@@ -3,6 +3,7 @@ import Ports
 extension SimulatedDisk.State {
     /// Counts the operation, and throws when a fault waits for it.
     mutating func begin(_ operation: DiskOperation, _ path: String) throws(DiskError) {
+        if operation != .read { LoopGuard.willBlock("\(operation) \(path)") }
         counts[operation, default: 0] += 1
         if let left = faults.operationsLeft {
             faults.hasStopped = left == 0

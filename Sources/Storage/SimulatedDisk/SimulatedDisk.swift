@@ -214,6 +214,7 @@ extension SimulatedDisk {
         _ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer
     ) throws(DiskError) -> Int {
         nonisolated(unsafe) let buffer = buffer
+        LoopGuard.willBlock("read")
         return try with { state throws(DiskError) in try state.read(file, at: position, into: buffer) }
     }
 
@@ -244,7 +245,8 @@ extension SimulatedDisk {
     }
 
     package func reserve(_ file: FileID, upTo size: Int64) -> Bool {
-        peek { state in
+        LoopGuard.willBlock("reserve")
+        return peek { state in
             guard let inode = state.open[file.value]?.inode, state.faults.spaceLeft == nil, size - state.files[inode]!.allocatedBytes <= state.total - state.used
             else { return false }
             state.change(inode) { $0.reservedSize = max(size, $0.reservedSize) }

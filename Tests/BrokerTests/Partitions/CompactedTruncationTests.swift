@@ -8,9 +8,8 @@ import Vocabulary
 @testable import Partitions
 
 struct CompactedTruncationTests {
-    /// Offset 1 was compacted away, possibly in favor of offset 4, which the new leader lacks.
-    @Test(arguments: [false, true])
-    func `a follower fetches compacted records again only after an unclean election`(isUnclean: Bool) throws {
+    /// It has offsets 0 to 4 of epoch 0 without offset 1, and follows the leader of epoch 1.
+    private func follower(isUnclean: Bool, isEligible: Bool = false) throws -> Partition {
         let (id, topic) = (TopicPartition(topic: "t", partition: 0), TopicID(high: 1, low: 1))
         let disk = SimulatedDisk()
         var config = LogConfig()
@@ -26,9 +25,27 @@ struct CompactedTruncationTests {
             highWatermark: isUnclean ? 5 : 4, writeCaching: false)
         var state = PartitionState(replicas: [1, 2], directories: [.zero, .zero], isr: [2], leader: 2)
         (state.leaderEpoch, state.uncleanEpoch) = (1, isUnclean ? 1 : nil)
+        state.eligibleLeaders = isEligible ? [1] : []
         _ = partition.become(state, on: 1)
-        let adjusted = try partition.adjust(.cut(to: 4, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
-        #expect(adjusted?.truncation?.offsets == 4..<5)
-        #expect(partition.logEnd == (isUnclean ? 1 : 4))
+        return partition
+    }
+
+    /// Either log may lack records that only lost ones superseded, also if the leader's is as long or longer.
+    @Test(arguments: [4, 5, 9] as [Offset])
+    func `a compacted follower is copied again after an unclean election`(leaderEnd: Offset) throws {
+        let partition = try follower(isUnclean: true)
+        #expect(try #require(partition.place).fetchOffset > leaderEnd)
+        let adjusted = try partition.adjust(
+            .cut(to: leaderEnd, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
+        #expect(adjusted?.truncation?.offsets == (leaderEnd == 4 ? 4..<5 : nil))
+        #expect(partition.logEnd == 0 && partition.place?.fetchOffset == 0)
+    }
+
+    @Test(arguments: [false, true])
+    func `it keeps its log after a clean election, or once it has been in sync`(isUnclean: Bool) throws {
+        let partition = try follower(isUnclean: isUnclean, isEligible: isUnclean)
+        #expect(partition.place?.fetchOffset == 5)
+        _ = try partition.adjust(.cut(to: 4, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
+        #expect(partition.logEnd == 4)
     }
 }

@@ -106,6 +106,7 @@ struct QuorumStorageTests {
                 one.disk.fail(fault, with: .io(5), after: count)
                 do { _ = try one.open() } catch { failures += 1 }
                 one.disk.clearFaults()
+                one.disk.crash()
                 #expect(
                     try one.open().restored.hardState.owes == LogPosition(end: 6, term: 0),
                     "\(fault) \(count)")

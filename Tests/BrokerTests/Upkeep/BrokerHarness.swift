@@ -17,6 +17,7 @@ import Wire
 /// A whole broker, quorum loop, control loop and one data loop, over in-memory disks and a clock that stands still until told.
 final class BrokerHarness {
     let disks: [SimulatedDisk]
+    private let journals: [SimulatedDisk]
     private(set) var broker: Broker
     private(set) var quorum: QuorumLoop
     private(set) var control: ControlLoop
@@ -32,21 +33,23 @@ final class BrokerHarness {
     private var heldSyncs: [SyncRequest] = []
     /// The control loop's work waits: its disks are slow.
     var holdsWork = false
+    /// All work and fsyncs of this disk wait, until `thaw`.
+    var frozenDisk: SimulatedDisk?
     private(set) var heldWork: [WorkRequest] = []
     private var startError: StartError?
     private let config: BrokerConfig
     private var seed: UInt64 = 42
 
     init(
-        disks: [SimulatedDisk] = [SimulatedDisk()], _ change: (inout BrokerConfig) -> Void = { _ in }
+        disks: [SimulatedDisk] = [SimulatedDisk()], journals: [SimulatedDisk] = [], _ change: (inout BrokerConfig) -> Void = { _ in }
     ) throws {
-        self.disks = disks
+        (self.disks, self.journals) = (disks, journals)
         var config = BrokerConfig()
         config.journalBytesMax = 1 << 20
         config.endpoints = [.init(listener: "PLAINTEXT", host: "broker.example", port: 9092)]
         change(&config)
         self.config = config
-        (broker, quorum, control) = try Self.start(config, disks, now, seed)
+        (broker, quorum, control) = try Self.start(config, disks, journals, now, seed)
         loop = DataLoop(id: LoopID(0), broker: broker, now: now, seed: 1)
         peer = LoopHarness.Peer(
             loop: loop, connection: loop.open(listener: "PLAINTEXT", peer: "10.0.0.1", now: now))
@@ -60,9 +63,10 @@ final class BrokerHarness {
     }
 
     private static func start(
-        _ config: BrokerConfig, _ disks: [SimulatedDisk], _ now: Moment, _ seed: UInt64
+        _ config: BrokerConfig, _ disks: [SimulatedDisk], _ journals: [SimulatedDisk], _ now: Moment, _ seed: UInt64
     ) throws -> (Broker, QuorumLoop, ControlLoop) {
-        let start = try BrokerStart(config: config, disks: disks, seed: seed)
+        var random = SeededGenerator(seed: seed)
+        let start = try BrokerStart(config: config, disks: disks, journals: journals, random: &random, seed: random.next())
         let quorum = try start.quorumLoop(now: now)
         let control = start.controlLoop(now: now) { count, body in
             for index in (0..<count).reversed() { body(index) }
@@ -83,7 +87,7 @@ final class BrokerHarness {
         lines = []
         heldSyncs = []
         heldWork = []
-        (broker, quorum, control) = try Self.start(config, disks, now, seed)
+        (broker, quorum, control) = try Self.start(config, disks, journals, now, seed)
         loop = DataLoop(id: LoopID(0), broker: broker, now: now, seed: 1)
         peer = LoopHarness.Peer(
             loop: loop, connection: loop.open(listener: "PLAINTEXT", peer: "10.0.0.1", now: now))
@@ -161,6 +165,12 @@ final class BrokerHarness {
         settle()
     }
 
+    func thaw() {
+        frozenDisk = nil
+        releaseWork()
+        releaseSyncs()
+    }
+
     /// Carries out effects, and calls again as long as there is work for now.
     func settle() { while step() {} }
 
@@ -187,6 +197,7 @@ final class BrokerHarness {
         case .up: break
         case .failed(let error): startError = error
         case .sync(let request):
+            if request.disk === frozenDisk { return heldSyncs.append(request) }
             let isPartition =
                 switch request.owner {
                 case .partition, .journal: true
@@ -194,6 +205,7 @@ final class BrokerHarness {
                 }
             holdsSyncs || holdsPartitionSyncs && isPartition ? heldSyncs.append(request) : carryOut(request)
         case .work(let request):
+            if let frozenDisk, request.place.disk?.disk === frozenDisk { return heldWork.append(request) }
             if holdsWork, request.loop == .control { return heldWork.append(request) }
             while request.work.step() {}
             carryOut(.post(Mail(worked: request.work, to: request.loop)))

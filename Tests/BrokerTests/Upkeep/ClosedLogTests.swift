@@ -87,12 +87,12 @@ struct ClosedLogTests {
         #expect(try reader.isClosed)
     }
 
-    @Test func `a disk error fails the directory, and does not count as corruption`() throws {
+    @Test func `a file that cannot be opened takes its replica offline, and not the directory`() throws {
         harness.disks[0].fail(.open, with: .io(13))
         #expect(throws: LogError.self) { try reader.batches(from: 0, maxBytes: 1000) }
         harness.advance(milliseconds: 1000)
         #expect(
-            harness.hasLine("A log directory failed") && !harness.hasLine("A closed log cannot be opened"))
+            !harness.hasLine("A log directory failed") && harness.hasLine("A closed log cannot be opened"))
     }
 
     @Test func `a log stays open while it is read`() throws {

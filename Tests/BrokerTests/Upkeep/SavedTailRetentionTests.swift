@@ -16,7 +16,7 @@ struct SavedTailRetentionTests {
         try harness.restart()
         harness.advance(milliseconds: 1000)
         #expect(names.map(disk.exists) == [false, true])
-        disk.setCapacity(disk.usedBytes)
+        disk.setCapacity(disk.usedBytes - disk.reservedBytes)
         for _ in 0..<3 { harness.advance(milliseconds: 1000) }
         #expect(!disk.exists(names[1]))
     }

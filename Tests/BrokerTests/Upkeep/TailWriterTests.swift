@@ -71,7 +71,7 @@ struct TailWriterTests {
             #expect(try harness.produce(100, to: "t").errorCode == 0)
             most = max(most, try unwrittenBytes(harness, partition))
         }
-        #expect((poolHangs ? 28 << 10...32 << 10 : 12 << 10...16 << 10).contains(most))
+        #expect((poolHangs ? 24 << 10...32 << 10 : 12 << 10...16 << 10).contains(most))
     }
 
     @Test func `a tail outlasts a lack of descriptors, and the journal is released afterwards`() throws {

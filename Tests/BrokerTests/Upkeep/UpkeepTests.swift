@@ -97,6 +97,7 @@ import Vocabulary
         let dirs = try harness.ask(DescribeLogDirsRequest()).results
         #expect(dirs.map(\.errorCode) == [0, ErrorCode.kafkaStorageError.rawValue])
         // Where the replicas lie was told to the controller: they are found again.
+        harness.disks[1].crash()
         try harness.restart()
         #expect(try harness.produce(1, to: "orders", partition: onB.id.partition).errorCode == 0)
     }

@@ -159,7 +159,8 @@ package final class FetchHandler: InPlaceHandler, PartitionObserver {
         wait.set.takeBack(found)
         (wait.isLookingUp, wait.connection.client.delayedRequest) = (true, wait)
         let work = FetchWork(found.lookUps, maxBytes: wait.maxBytes)
-        loop.work.run(work, for: wait.connection) { [unowned self] in
+        let place = WorkPlace(maintaining: found.lookUps.map(\.partition.disk))
+        loop.work.run(work, in: place, for: wait.connection) { [unowned self] in
             for result in work.outcomes { wait.lookedUp[result.wanted.slot] = result }
             wait.isLookingUp = false
             resume(wait)

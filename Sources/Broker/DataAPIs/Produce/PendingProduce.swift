@@ -1,3 +1,4 @@
+import CommitLog
 import Loops
 import Partitions
 import Records
@@ -42,7 +43,7 @@ final class PendingProduce: CommitWaiter {
     var remoteBatches: [RemoteBatch] = []
     /// It has a batch with a sequence number, which only the log can check.
     var isIdempotent: Bool = false
-    /// Forwarded parts, and batches whose transaction is being verified.
+    /// Forwarded parts, and `WaitingBatch`es.
     private var remoteWaitCount: Int = 0
     private unowned let responder: ProduceResponder
 
@@ -62,15 +63,16 @@ final class PendingProduce: CommitWaiter {
         (results[result].error, results[result].message, results[result].baseOffset) = (code, message, -1)
     }
 
-    /// - Parameter byteCount: the copied records, which count toward the connection's memory limit.
-    func beginRemoteWait(byteCount: Int) {
+    /// - Parameter byteCount: the copied records, which count toward the connection's memory limits.
+    /// - Parameter isLocal: they wait at this broker.
+    func beginRemoteWait(byteCount: Int, isLocal: Bool = false) {
         remoteWaitCount += 1
-        connection.bytesAtPeers += byteCount
+        if isLocal { connection.bytesAtDisks += byteCount } else { connection.bytesAtPeers += byteCount }
     }
 
-    func endRemoteWait(byteCount: Int, _ turn: LoopTurn) {
+    func endRemoteWait(byteCount: Int, isLocal: Bool = false, _ turn: LoopTurn) {
         remoteWaitCount -= 1
-        connection.bytesAtPeers -= byteCount
+        if isLocal { connection.bytesAtDisks -= byteCount } else { connection.bytesAtPeers -= byteCount }
         // It may be readable again.
         turn.markDirty(connection)
     }
@@ -79,6 +81,22 @@ final class PendingProduce: CommitWaiter {
         responder.reject(self, tag, code, message)
     }
     func commitWaitEnded() { responder.respondIfComplete(self) }
+}
+
+/// A copy of a batch that waits for its disk, or for its transaction's coordinator.
+struct WaitingBatch {
+    let owned: OwnedBatch
+    let pending: PendingProduce
+    /// The index in `PendingProduce.results`.
+    let result: Int
+
+    /// The request has no response until `PendingProduce.endRemoteWait`.
+    init(_ item: AppendItem, _ pending: PendingProduce, _ result: Int) {
+        (owned, self.pending, self.result) = (OwnedBatch(copying: item), pending, result)
+        pending.beginRemoteWait(byteCount: item.bytes.count, isLocal: true)
+    }
+
+    var item: AppendItem { owned.item }
 }
 
 /// A batch for a partition that another broker leads.

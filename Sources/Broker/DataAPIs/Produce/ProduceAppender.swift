@@ -11,11 +11,15 @@ import Vocabulary
 /// Appends staged batches, and has their requests wait for the commit. A batch that would open a transaction
 /// in its partition first waits for the coordinator.
 final class ProduceAppender {
+    /// For acks=0 and acks=1, whose requests have no timeout that applies.
+    private static let appendTimeoutMs: Int32 = 30_000
+
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
     private let verifier: TransactionVerifier
     private let responder: ProduceResponder
     private let disks: DiskAdmission
+    private var unqueued: [(partition: Partition, batches: [WaitingBatch])] = []
     private var unverified: UnverifiedBatches = UnverifiedBatches()
 
     init(
@@ -34,6 +38,10 @@ final class ProduceAppender {
         for index in staging.groups.indices { appendGroup(index, of: &staging) }
         for pending in staging.pendings[..<staging.end] { finish(pending) }
         staging.clear()
+        // Only now, because one that completes at once would respond before the request's other batches are appended.
+        if !unqueued.isEmpty {
+            for (partition, batches) in exchange(&unqueued, with: []) { enqueue(batches, to: partition) }
+        }
         if unverified.hasUnasked { verifyTransactions() }
     }
 
@@ -48,8 +56,17 @@ final class ProduceAppender {
                     staging.pendings[place.pending], place.result)
             }
         }
-        let awaitsCommit = staging.groups[index].awaits
-        let appended = writer.append(&staging.groups[index].items, to: partition, awaitsCommit: awaitsCommit)
+        let inMemory =
+            staging.groups[index].awaits
+            ? writer.appendInMemory(&staging.groups[index].items, to: partition) : nil
+        guard let appended = inMemory ?? refusalToQueue(for: partition) else {
+            let batches = zip(staging.groups[index].items, places).map {
+                WaitingBatch($0, staging.pendings[$1.pending], $1.result)
+            }
+            // A failure closes the connection, so its later requests wait for the outcome.
+            if let last = batches.last?.pending, last.acks == 0, last.mayFail { last.connection.beginAlone() }
+            return unqueued.append((partition, batches))
+        }
         for (item, place) in zip(staging.groups[index].items, places) {
             let pending = staging.pendings[place.pending]
             record(item, appended, on: partition, in: pending, place.result)
@@ -58,6 +75,46 @@ final class ProduceAppender {
                 staging.end = min(staging.end, place.pending + 1)
             }
         }
+    }
+
+    private func refusalToQueue(for partition: Partition) -> Partition.Appended? {
+        guard writer.isBacklogged(partition.disk) else { return nil }
+        return Partition.Appended(
+            failure: .init(
+                code: .kafkaStorageError, message: "the disk of \(partition.id) does not complete writes"))
+    }
+
+    private func enqueue(_ batches: [WaitingBatch], to partition: Partition) {
+        let append = QueuedAppend(
+            timeoutMs: Self.timeoutMs(of: batches[0].pending),
+            byteCount: batches.reduce(0) { $0 + $1.item.bytes.count }
+        ) { [unowned self] in
+            if responder.hasRejectedBatches {
+                // Asking twice about one batch would clear its mark.
+                for batch in batches where !batch.item.isBehindRefused {
+                    batch.owned.item.isBehindRefused = responder.followsRejectedBatch(
+                        batch.pending, batch.result)
+                }
+            }
+            return batches.map(\.owned)
+        } completion: { [unowned self] in
+            complete(batches, $0, on: partition)
+        }
+        writer.append(append, to: partition)
+    }
+
+    private static func timeoutMs(of pending: PendingProduce) -> Int32 {
+        pending.acks == -1 ? max(pending.timeoutMs, 1000) : appendTimeoutMs
+    }
+
+    private func complete(_ batches: [WaitingBatch], _ appended: Partition.Appended, on partition: Partition)
+    {
+        for batch in batches {
+            record(batch.item, appended, on: partition, in: batch.pending, batch.result)
+            batch.pending.endRemoteWait(byteCount: batch.item.bytes.count, isLocal: true, loop.turn)
+            finish(batch.pending)
+        }
+        if unverified.hasUnasked { verifyTransactions() }
     }
 
     private func record(
@@ -84,9 +141,8 @@ final class ProduceAppender {
             return item.isBehindRefused
                 ? pending.setError(result, code, message) : responder.reject(pending, result, code, message)
         case .unverified(let lastMarker):
-            pending.beginRemoteWait(byteCount: item.bytes.count)
             return unverified.add(
-                UnverifiedBatches.Batch(item, pending, result), for: partition, since: lastMarker)
+                WaitingBatch(item, pending, result), for: partition, since: lastMarker)
         case .pending: invariantFailed("\(partition.id): a batch has no append result")
         }
         pending.results[result].startOffset = appended.startOffset
@@ -124,7 +180,6 @@ final class ProduceAppender {
         for runs in groups {
             verifier.verify(Self.transaction(of: runs)) { [unowned self] verdict in
                 for run in runs { verified(run, verdict[run.partition.id]) }
-                if unverified.hasUnasked { verifyTransactions() }
             }
         }
     }
@@ -144,32 +199,26 @@ final class ProduceAppender {
     }
 
     private func verified(_ run: UnverifiedBatches.Run, _ error: ErrorCode) {
-        unverified.end(run)
-        if error == .none {
-            let transaction: AppendItem.Transaction =
-                run.adds ? .added(since: run.since) : .verified(since: run.since)
-            var items = run.batches.map {
-                var item = AppendItem(bytes: $0.bytes, header: $0.header, transaction: transaction)
-                item.skipsCommit = $0.pending.acks != -1
-                return item
+        // Batches that already wait for the disk join the run first, which keeps the producer's order.
+        let append = QueuedAppend(timeoutMs: Self.timeoutMs(of: run.batches[0].pending), isAlone: true) {
+            [unowned self] in
+            unverified.end(run)
+            guard error == .none else { return [] }
+            for batch in run.batches {
+                batch.owned.item.transaction =
+                    run.adds ? .added(since: run.since) : .verified(since: run.since)
+                batch.owned.item.isBehindRefused = false
             }
-            let appended = writer.append(
-                &items, to: run.partition, awaitsCommit: run.batches.contains { $0.pending.acks == -1 })
-            for (item, batch) in zip(items, run.batches) {
-                record(item, appended, on: run.partition, in: batch.pending, batch.result)
-            }
-        } else {
-            let code = TransactionVerifier.clientError(for: error, retriable: .notEnoughReplicas)
-            let message =
-                "The coordinator could not verify that \(run.partition.id) is part of the transaction: \(error.name)"
-            for batch in run.batches { responder.reject(batch.pending, batch.result, code, message) }
+            return run.batches.map(\.owned)
+        } completion: { [unowned self] appended in
+            guard error != .none else { return complete(run.batches, appended, on: run.partition) }
+            let failure = Partition.Failure(
+                code: TransactionVerifier.clientError(for: error, retriable: .notEnoughReplicas),
+                message:
+                    "The coordinator could not verify that \(run.partition.id) is part of the transaction: \(error.name)"
+            )
+            complete(run.batches, Partition.Appended(failure: failure), on: run.partition)
         }
-        for batch in run.batches { batch.pending.endRemoteWait(byteCount: batch.bytes.count, loop.turn) }
-        // A request may have several batches in the run.
-        var last: PendingProduce?
-        for batch in run.batches where batch.pending !== last {
-            finish(batch.pending)
-            last = batch.pending
-        }
+        writer.append(append, to: run.partition)
     }
 }

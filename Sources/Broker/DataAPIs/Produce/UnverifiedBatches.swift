@@ -12,21 +12,6 @@ struct UnverifiedBatches {
         let producer: CoordinatorRecord.Producer
     }
 
-    final class Batch {
-        let bytes: UnsafeMutableRawBufferPointer
-        let header: BatchHeader
-        let pending: PendingProduce
-        let result: Int
-
-        init(_ item: AppendItem, _ pending: PendingProduce, _ result: Int) {
-            bytes = .allocate(byteCount: item.bytes.count, alignment: 8)
-            bytes.copyMemory(from: UnsafeRawBufferPointer(item.bytes))
-            (header, self.pending, self.result) = (item.header, pending, result)
-        }
-
-        deinit { bytes.deallocate() }
-    }
-
     /// Of one producer, for one partition, in their order.
     final class Run {
         let partition: Partition
@@ -36,7 +21,7 @@ struct UnverifiedBatches {
         let adds: Bool
         /// Where the producer's last marker stood when its coordinator was asked.
         let since: Int64
-        fileprivate(set) var batches: [Batch] = []
+        fileprivate(set) var batches: [WaitingBatch] = []
 
         fileprivate init(_ partition: Partition, _ producer: CoordinatorRecord.Producer, _ pending: PendingProduce, since: Int64) {
             (self.partition, self.producer, self.since) = (partition, producer, since)
@@ -50,8 +35,8 @@ struct UnverifiedBatches {
     var hasUnasked: Bool { !unasked.isEmpty }
 
     /// What comes behind one that waits, waits with it.
-    mutating func add(_ batch: Batch, for partition: Partition, since: Int64) {
-        let producer = CoordinatorRecord.Producer(id: batch.header.producerID, epoch: batch.header.producerEpoch)
+    mutating func add(_ batch: WaitingBatch, for partition: Partition, since: Int64) {
+        let producer = CoordinatorRecord.Producer(id: batch.item.header.producerID, epoch: batch.item.header.producerEpoch)
         let key = Key(partition: ObjectIdentifier(partition), producer: producer)
         let run = runs[key] ?? Run(partition, producer, batch.pending, since: since)
         if runs.updateValue(run, forKey: key) == nil { unasked.append(run) }

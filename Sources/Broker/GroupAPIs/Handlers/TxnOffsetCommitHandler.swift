@@ -65,7 +65,8 @@ package final class TxnOffsetCommitHandler: APIHandler {
             guard groups[producersOf: shard].isVerified(producer) else {
                 return verify(producer, request, reply, shard)
             }
-            let isFenced = try? shard.partition.storage.isFenced(producer.id, epoch: producer.epoch)
+            // If this cannot tell, the append rejects a fenced producer.
+            let isFenced = shard.partition.storage.isFenced(producer.id, epoch: producer.epoch)
             if isFenced == true { return reply.fail(.invalidProducerEpoch) }
             let response = shard.machine.commit(request, version: reply.version)
             groups.runtime.flush(shard)

@@ -63,6 +63,8 @@ final class LeaderSession {
     var isQueued = false
     /// Nothing is requested until the leader responds to an empty request.
     var isProbing = false
+    /// Whether fetched records of the partition wait for the disk. Its log end is no offset to fetch from then.
+    var isWriting: (Partition) -> Bool = { _ in false }
     var pacer = FetchPacer()
     var window = FetchWindow()
     var pipeline = FetchPipeline()
@@ -110,11 +112,14 @@ final class LeaderSession {
     /// All records of a response are in the log.
     func appended(_ key: TopicIDPartition) { copies[key]?.stream == .running ? name(key) : wantsMore(key) }
 
+    /// The records of a response wait for the disk. The partition must be named again afterwards.
+    func queued(_ key: TopicIDPartition) { if copies[key]?.stream != .running { copies[key]?.isOffsetDue = true } }
+
     /// Checks that a streamed response begins at the log end, and requests that offset again if not.
     /// - Parameter firstOffset: nil if the response would truncate the log. Only a requested offset may lead to that.
-    func accepts(_ key: TopicIDPartition, firstOffset: Offset?, for copy: Copy) -> Bool {
+    func accepts(_ key: TopicIDPartition, firstOffset: Offset?, queuedEnd: Offset? = nil, for copy: Copy) -> Bool {
         if copy.stream == .requested { copies[key]?.stream = .running }
-        guard copy.stream == .running, firstOffset != copy.partition.logEnd else { return true }
+        guard copy.stream == .running, firstOffset != queuedEnd ?? copy.partition.logEnd else { return true }
         if firstOffset != nil { copies[key]?.mayStream = false }
         wantsMore(key)
         return false
@@ -187,6 +192,7 @@ final class LeaderSession {
                 partition: key, leaderEpoch: copy.leaderEpoch, fetchOffset: nil, lastFetchedEpoch: .unknown, startOffset: -1, durable: -1,
                 isSuspect: false, stream: .stop)
         }
+        if copy.isOffsetDue, isWriting(copy.partition) { return nil }
         // Its part has changed: the loop will hear of that.
         guard !copy.isHeld, let place = copy.partition.placeToTell(by: loop), place.leaderEpoch == copy.leaderEpoch else { return nil }
         defer {
@@ -198,7 +204,7 @@ final class LeaderSession {
         if copy.isOffsetDue { copy.stream = copy.mayStream && streams(copy.partition) ? .requested : .off }
         let stream: ReplicaStream? = copy.stream == .running ? .progress : copy.stream == .requested && copy.isOffsetDue ? .start : nil
         return ReplicaFetchCall.Entry(
-            partition: key, leaderEpoch: place.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? place.end : nil,
+            partition: key, leaderEpoch: place.leaderEpoch, fetchOffset: copy.isOffsetDue || stream != nil ? place.fetchOffset : nil,
             lastFetchedEpoch: place.lastEpoch, startOffset: place.startOffset, durable: place.durable,
             isSuspect: copy.isSuspect, stream: stream)
     }

@@ -14,8 +14,6 @@ struct LogAdjuster {
         case refused
     }
 
-    private static let syncRetryMs: Int64 = 1000
-
     unowned let loop: LoopEnvironment
     unowned let writer: PartitionWriter
 
@@ -27,20 +25,7 @@ struct LogAdjuster {
             partition, adjustment, leaderEpoch: leaderEpoch,
             keepsCommitted: loop.topology.image.metadataVersion >= .verifiedStorage,
             now: loop.turn.now.timestamp)
-        loop.work.run(work) { completion(report(work)) }
-    }
-
-    /// Retries after a shortage of space or descriptors: on an idle partition, no append would do so.
-    func requestSync(of partition: Partition) {
-        do throws(DiskError) {
-            if let sync = try partition.requestSync(loop: loop.id) { loop.turn.emit(.sync(sync)) }
-        } catch {
-            loop.diskFailed(partition.disk, error)
-            guard error.isResourceShortage else { return }
-            loop.timers.schedule(at: loop.now.adding(milliseconds: Self.syncRetryMs)) {
-                requestSync(of: partition)
-            }
-        }
+        loop.work.run(work, in: .maintenance(partition.disk)) { completion(report(work)) }
     }
 
     @_optimize(none)
@@ -54,7 +39,7 @@ struct LogAdjuster {
         }
         guard case .success(let adjusted?) = work.outcome else { return .unchanged }
         writer.wake(adjusted.wake, for: partition)
-        if case .restart = work.adjustment { requestSync(of: partition) }
+        if case .restart = work.adjustment { writer.requestSync(of: partition) }
         if case .copy(let source, _, _) = work.adjustment, adjusted.hasChanged, let before = work.before,
             before.startOffset < before.end
         {
@@ -66,6 +51,12 @@ struct LogAdjuster {
                     ("leader", "\(source.broker)"), ("log.end.offset", "\(before.end)"),
                     ("removed.below.offset", "\(source.mark.offset)"),
                 ])
+        }
+        if case .cut = work.adjustment, let before = work.before, before.fetchOffset != before.end {
+            loop.counters.replicasRecopied += 1
+            loop.turn.log(
+                .warning, "A compacted replica is older than an unclean election; copying its log again.",
+                partition.id.logFields)
         }
         if let truncation = adjusted.truncation {
             loop.turn.emit(.log(truncation.logLine(of: partition.id)))

@@ -32,6 +32,7 @@ package final class ReplicaFetcher: PartitionObserver {
     private let loop: LoopEnvironment
     private let writer: PartitionWriter
     private let peers: PeerConnections
+    private let appender: FollowerAppender
     private let adjuster: LogAdjuster
     private let skipper: UploadSkipper
     private var sessions: [SessionKey: LeaderSession] = [:]
@@ -49,6 +50,7 @@ package final class ReplicaFetcher: PartitionObserver {
         self.loop = loop
         self.writer = writer
         self.peers = peers
+        appender = FollowerAppender(loop: loop, writer: writer)
         adjuster = LogAdjuster(loop: loop, writer: writer)
         skipper = UploadSkipper(loop: loop)
         writer.addObserver(self)
@@ -73,6 +75,9 @@ package final class ReplicaFetcher: PartitionObserver {
     private func add(_ partition: Partition, leaderEpoch: LeaderEpoch, to key: SessionKey) {
         let session =
             sessions[key] ?? LeaderSession(leader: key.leader, catchesUp: key.isCatchingUp, limits: limits)
+        if sessions[key] == nil {
+            session.isWriting = { [unowned appender] in appender.queuedEnd(of: $0) != nil }
+        }
         (sessions[key], assignments[partition.key]) = (session, session)
         session.add(partition, leaderEpoch: leaderEpoch)
         enqueue(session)
@@ -229,11 +234,12 @@ package final class ReplicaFetcher: PartitionObserver {
         _ part: FetchedPartition, _ records: UnsafeRawBufferPointer, to replica: LeaderSession.Copy,
         _ session: LeaderSession
     ) {
-        let partition = replica.partition
+        let (partition, queuedEnd) = (replica.partition, appender.queuedEnd(of: replica.partition))
         if !records.isEmpty || part.diverging != nil || part.error == .offsetOutOfRange {
             let first =
                 records.count < 8 ? nil : Offset(Int64(bigEndian: records.loadUnaligned(as: Int64.self)))
-            guard session.accepts(partition.key, firstOffset: first, for: replica) else { return }
+            guard session.accepts(partition.key, firstOffset: first, queuedEnd: queuedEnd, for: replica)
+            else { return }
         }
         if let diverging = part.diverging {
             return adjust(.cut(to: diverging.endOffset, epoch: diverging.epoch), replica, session)
@@ -253,9 +259,10 @@ package final class ReplicaFetcher: PartitionObserver {
             return adjust(.beginAnew(at: part.logStartOffset), replica, session)
         default: return pause(replica, session, part.error.name)
         }
-        guard let place = partition.place(toldReplicated: part.removals.replicated),
+        guard var place = partition.place(toldReplicated: part.removals.replicated),
             place.leaderEpoch == replica.leaderEpoch
         else { return }
+        if let queuedEnd { place.end = queuedEnd }
         if !records.isEmpty, lacksRoom(for: partition) {
             // Only the leader's deletions free space here.
             if min(part.logStartOffset, place.end) > place.startOffset {
@@ -270,16 +277,17 @@ package final class ReplicaFetcher: PartitionObserver {
             return adjust(adjustment, replica, session)
         }
         if records.isEmpty {
+            stalls.clear(.partition(partition.key))
             session.leaderStarts(partition.key, at: part.logStartOffset)
-            writer.wake(
-                partition.follow(highWatermark: part.highWatermark, epoch: replica.leaderEpoch),
-                for: partition)
+            appender.follow(highWatermark: part.highWatermark, in: partition, epoch: replica.leaderEpoch)
         } else if !append(records, highWatermark: part.highWatermark, to: replica, session) {
             return
         }
-        stalls.clear(.partition(partition.key))
         // Also before an adjustment: on an idle partition this is the last response, and the records need an fsync.
-        if session.catchesUp { session.setCaughtUp(partition.key, partition.logEnd >= part.highWatermark) }
+        if session.catchesUp {
+            session.setCaughtUp(
+                partition.key, appender.queuedEnd(of: partition) ?? partition.logEnd >= part.highWatermark)
+        }
         if part.logStartOffset > place.startOffset {
             return adjust(.beginAt(part.logStartOffset), replica, session)
         }
@@ -290,28 +298,73 @@ package final class ReplicaFetcher: PartitionObserver {
         _ records: UnsafeRawBufferPointer, highWatermark: Offset, to replica: LeaderSession.Copy,
         _ session: LeaderSession
     ) -> Bool {
-        let partition = replica.partition
+        let (partition, epoch) = (replica.partition, replica.leaderEpoch)
         loop.counters.copiedBytes += UInt64(records.count)
-        let appended = writer.append(
-            fetched: records, to: partition, epoch: replica.leaderEpoch, highWatermark: highWatermark,
-            isCatchingUp: session.catchesUp)
+        if !session.catchesUp,
+            let appended = appender.appendInMemory(
+                records, to: partition, epoch: epoch, highWatermark: highWatermark)
+        {
+            guard record(appended, of: replica, session) else { return false }
+        } else if case let queue = writer.queue(of: partition.disk), queue.isFull {
+            pause(
+                replica, session, "too many records wait for the disk",
+                forMs: queue.isHung ? Self.fullDiskRetryMs : Self.retryMs)
+            return false
+        } else {
+            let takesMore = appender.enqueue(
+                records, to: partition, epoch: epoch, highWatermark: highWatermark,
+                isCatchingUp: session.catchesUp
+            ) { [unowned self] in
+                written($0, to: partition, epoch: epoch)
+            }
+            if takesMore { session.queued(partition.key) } else { holdUntilWritten(replica, session) }
+        }
+        if isThrottled(partition) {
+            appender.whenDrained(partition, nil)
+            session.hold(partition.key)
+            loop.broker.throttles.follower.charge(records.count, at: loop.now)
+            resume(partition, epoch)
+        }
+        return true
+    }
+
+    /// - Returns: whether the append succeeded.
+    private func record(
+        _ appended: Partition.Appended, of replica: LeaderSession.Copy, _ session: LeaderSession
+    ) -> Bool {
+        let key = replica.partition.key
         session.pacer.appended(isJournaled: appended.journalWrite != nil, now: loop.now)
         if let failure = appended.failure {
             // The local disk is fine, so the leader's copy may be corrupt.
-            if failure.diskError == nil, failure.code == .kafkaStorageError { session.suspect(partition.key) }
-            pause(replica, session, failure.message)
+            if failure.diskError == nil, failure.code == .kafkaStorageError { session.suspect(key) }
+            if !replica.isHeld { pause(replica, session, failure.message) }
             return false
         }
-        if isThrottled(partition) {
-            session.hold(partition.key)
-            loop.broker.throttles.follower.charge(records.count, at: loop.now)
-            resume(partition, replica.leaderEpoch)
-        } else if appended.isPartial {
-            session.wantsMore(partition.key)
-        } else {
-            session.appended(partition.key)
-        }
+        stalls.clear(.partition(key))
+        if replica.isHeld { return true }
+        if appended.isPartial { session.wantsMore(key) } else { session.appended(key) }
         return true
+    }
+
+    /// A queued append has ended. The replica may be in another session by now.
+    private func written(_ appended: Partition.Appended, to partition: Partition, epoch: LeaderEpoch) {
+        guard let session = assignments[partition.key], let replica = session.copies[partition.key],
+            replica.partition === partition, replica.leaderEpoch == epoch
+        else { return }
+        _ = record(appended, of: replica, session)
+        enqueue(session)
+    }
+
+    private func holdUntilWritten(_ replica: LeaderSession.Copy, _ session: LeaderSession) {
+        session.hold(replica.partition.key)
+        appender.whenDrained(replica.partition) { [unowned self] hasFailed in
+            let (partition, epoch) = (replica.partition, replica.leaderEpoch)
+            if hasFailed {
+                resume(partition, epoch, at: loop.now.adding(milliseconds: Self.retryMs))
+            } else {
+                resume(partition, epoch)
+            }
+        }
     }
 
     /// A replica that catches up does not fsync. It can join the ISR only once its log is durable.
@@ -322,7 +375,7 @@ package final class ReplicaFetcher: PartitionObserver {
         add(
             replica.partition, leaderEpoch: replica.leaderEpoch,
             to: SessionKey(leader: session.leader, isCatchingUp: false))
-        adjuster.requestSync(of: replica.partition)
+        writer.requestSync(of: replica.partition)
     }
 
     // MARK: - Pausing
@@ -346,6 +399,11 @@ package final class ReplicaFetcher: PartitionObserver {
         _ adjustment: Partition.Adjustment, _ replica: LeaderSession.Copy, _ session: LeaderSession
     ) {
         let (partition, epoch) = (replica.partition, replica.leaderEpoch)
+        if appender.queuedEnd(of: partition) != nil {
+            // Any other adjustment depends on the log end. The leader's next response repeats the need for it.
+            guard case .beginAt = adjustment else { return holdUntilWritten(replica, session) }
+            appender.whenDrained(partition, nil)
+        }
         session.hold(partition.key)
         noteStall(of: partition, session, adjustment.stallReason)
         adjuster.apply(adjustment, to: partition, leaderEpoch: epoch) { [unowned self] outcome in

@@ -94,7 +94,7 @@ final class SchemaWriter {
             builder.append(
                 timestamp: loop.turn.now.timestamp.milliseconds, key: record.key, value: record.value)
         }
-        let problem = writer.commit(
+        writer.commit(
             builder.finish(), to: partition, in: LeaderEpoch(position.leaderEpoch), timeoutMs: Self.commitMs
         ) { [unowned self] base, problem in
             // A producer on another loop can append between the check and the batch.
@@ -103,6 +103,5 @@ final class SchemaWriter {
                 ?? (base.value == position.offset ? nil : "another registry wrote at the same time")
             finish(problem.map { .inDoubt(outcome, $0) } ?? .done(outcome))
         }
-        if let problem { finish(.inDoubt(outcome, problem)) }
     }
 }

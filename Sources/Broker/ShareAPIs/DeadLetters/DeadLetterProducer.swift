@@ -68,9 +68,8 @@ struct DeadLetterProducer {
         if partition.disk.standing == .full {
             return completion(Problem(message: "the log directory is full"))
         }
-        let problem = writer.commit(batch, to: partition, timeoutMs: Self.timeoutMs) {
+        writer.commit(batch, to: partition, timeoutMs: Self.timeoutMs) {
             completion($1.map { Problem(message: $0) })
         }
-        if let problem { completion(Problem(message: problem)) }
     }
 }

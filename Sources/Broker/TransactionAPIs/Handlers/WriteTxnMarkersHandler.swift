@@ -91,6 +91,11 @@ package final class WriteTxnMarkersHandler: APIHandler {
             guard let error = append(targets, of: request, to: partition, pending) else { continue }
             for target in targets { pending.fail(target, error) }
         }
+        endAppend(of: pending)
+    }
+
+    private func endAppend(of pending: PendingMarkers) {
+        pending.appendsLeft -= 1
         guard pending.commitWait.isWaiting else { return pending.commitWaitEnded() }
         writer.setTimeout(of: pending, milliseconds: Self.timeoutMs)
     }
@@ -114,18 +119,44 @@ package final class WriteTxnMarkersHandler: APIHandler {
         if let refusal = partition.refusalToWrite(inSyncMin: inSyncMin) { return refusal.code }
         let holdsOffsets = partition.id.topic == CoordinatorKind.group.topic
         if holdsOffsets, !offsets.acceptsMarkers(on: partition) { return .coordinatorLoadInProgress }
-        var items = targets.map { item(for: request.markers[$0.marker]) }
-        defer { for item in items { item.bytes.deallocate() } }
-        let appended = writer.append(&items, to: partition, awaitsCommit: true)
-        if let failure = appended.failure { return failure.code }
-        for (target, item) in zip(targets, items) {
-            let end: Offset
-            switch item.outcome {
-            case .appended(let base, _):
-                end = base + 1
-                if holdsOffsets {
-                    offsets.markerAppended(request.markers[target.marker], to: partition, end: end)
+        let markers = targets.map { request.markers[$0.marker] }
+        let batches = markers.map(batch)
+        var (isDone, applied) = (false, [(Offset?) -> Void]())
+        pending.appendsLeft += 1
+        // Alone, so that a timeout cancels the write: a late marker could end the producer's next transaction.
+        let append = QueuedAppend(timeoutMs: Self.timeoutMs, isAlone: true) {
+            batches
+        } completion: { [unowned self] appended in
+            isDone = true
+            for (index, batch) in batches.enumerated() where holdsOffsets {
+                let end = appended.failure == nil ? batch.end : nil
+                if !applied.isEmpty {
+                    applied[index](end)
+                } else if let end {
+                    offsets.apply(markers[index], to: partition)(end)
                 }
+            }
+            awaitCommit(of: batches, targets, appended, on: partition, pending)
+            endAppend(of: pending)
+        }
+        writer.append(append, to: partition)
+        // The shard's next records follow the markers in the log, so it cannot wait for their outcome.
+        if holdsOffsets, !isDone { applied = markers.map { offsets.apply($0, to: partition) } }
+        return nil
+    }
+
+    private func awaitCommit(
+        of batches: [OwnedBatch], _ targets: [MarkerTarget], _ appended: Partition.Appended,
+        on partition: Partition, _ pending: PendingMarkers
+    ) {
+        for (target, batch) in zip(targets, batches) {
+            if let failure = appended.failure {
+                pending.fail(target, failure.code)
+                continue
+            }
+            let end: Offset
+            switch batch.item.outcome {
+            case .appended(let base, _): end = base + 1
             // The original may not be committed yet.
             case .duplicate: end = max(0, partition.logEnd)
             case .refused(let error, _):
@@ -137,22 +168,15 @@ package final class WriteTxnMarkersHandler: APIHandler {
             if end <= appended.highWatermark { continue }
             writer.awaitCommit(of: appended, on: partition, upTo: end, pending, tag: pending.tag(for: target))
         }
-        return nil
     }
 
-    /// The caller deallocates the item's bytes.
-    private func item(for marker: WriteTxnMarkersRequest.WritableTxnMarker) -> AppendItem {
+    private func batch(for marker: WriteTxnMarkersRequest.WritableTxnMarker) -> OwnedBatch {
         let record = TransactionMarker(
             isCommit: marker.transactionResult, coordinatorEpoch: marker.coordinatorEpoch)
         let batch = record.batch(
             producerID: marker.producerId, producerEpoch: marker.producerEpoch, now: loop.turn.now.timestamp)
-        let bytes = UnsafeMutableRawBufferPointer.allocate(byteCount: batch.count, alignment: 8)
-        bytes.copyBytes(from: batch)
-        guard let header = try? BatchHeader(bytes.bytes, at: 0) else {
-            invariantFailed("a locally built transaction marker has no valid header")
-        }
-        return AppendItem(
-            bytes: bytes, header: header,
+        return OwnedBatch(
+            batch,
             transaction: .marker(record, hasOwnEpoch: marker.transactionVersion >= 2))
     }
 

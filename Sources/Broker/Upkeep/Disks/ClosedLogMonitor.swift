@@ -5,7 +5,8 @@ import Partitions
 import Ports
 import Vocabulary
 
-/// Decides whether idle logs are closed, writes their summaries, and gives up those that fail to open.
+/// Decides whether idle logs are closed, writes their summaries, and gives up those that fail to open
+/// or to be read.
 final class ClosedLogMonitor {
     private final class Flush: Work, @unchecked Sendable {
         private let table: ClosedLogTable
@@ -25,6 +26,7 @@ final class ClosedLogMonitor {
     /// Indexes of log directories.
     private var flushing: Set<Int> = []
     private var isEnabled: Bool = false
+    private var readErrors: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment, disks: DiskMonitor, losses: LostReplicas) {
         (self.loop, self.disks, self.losses) = (loop, disks, losses)
@@ -48,7 +50,9 @@ final class ClosedLogMonitor {
         update(replicaCount: loop.upkeep.count)
         for (index, directory) in loop.directories.enumerated() {
             for (partition, error) in directory.disk.unopenable.take() {
-                if case .disk(let cause) = error {
+                if case .disk(let cause) = error, cause.isReadError {
+                    replaceUnreadable(partition, cause)
+                } else if case .disk(let cause) = error {
                     disks.failed(directory.disk, cause)
                 } else {
                     losses.replaceUnopenable(partition, reason: "\(error)")
@@ -58,11 +62,22 @@ final class ClosedLogMonitor {
                 flushing.insert(index).inserted
             else { continue }
             let flush = Flush(table)
-            loop.work.run(flush) { [unowned self] in
+            loop.work.run(flush, in: .maintenance(directory.disk)) { [unowned self] in
                 flushing.remove(index)
                 if let error = flush.failure { report(error) }
             }
         }
+    }
+
+    /// Without another replica in sync, the log keeps serving what it can.
+    private func replaceUnreadable(_ partition: Partition, _ error: DiskError) {
+        if let count = readErrors.occurred(at: loop.now) {
+            loop.log(
+                .error,
+                "A file of a log cannot be read; the replica is copied again if another one is in sync.",
+                partition.id.logFields + [("reason", "\(error)"), ("count", "\(count)")])
+        }
+        losses.replaceCorrupt(partition)
     }
 
     /// Blocks.

@@ -1,3 +1,4 @@
+import CommitLog
 import HashTreeCollections
 import Loops
 import Metadata
@@ -36,10 +37,17 @@ final class DiskMonitor {
 
     // MARK: - Failures
 
-    /// A shortage of space or descriptors is temporary. Any other error takes the directory offline until a
-    /// restart, because the kernel may have dropped dirty pages.
+    /// A shortage of space or descriptors is temporary, and a read error concerns one replica. Any other error takes
+    /// the directory offline until a restart, because the kernel may have dropped dirty pages.
     @_optimize(none)
     func failed(_ disk: BrokerDisk, _ error: DiskError) {
+        if error.isReadError, let id = LogDirectory.partition(owning: error.path) {
+            let key = loop.image.topic(named: id.topic).map {
+                TopicIDPartition(topic: $0.id, partition: id.partition)
+            }
+            guard let partition = key.flatMap(loop.upkeep.partition), partition.disk === disk else { return }
+            return disk.unopenable.add(partition, .disk(error))
+        }
         let fields: [(key: String, value: String)] = [("log.dir", disk.disk.name), ("reason", "\(error)")]
         switch error.reason {
         case .tooManyOpenFiles:
@@ -95,8 +103,8 @@ final class DiskMonitor {
         deferred.tick()
         for index in directories.indices
         where !directories[index].isOffline && measuring.insert(index).inserted {
-            let check = SpaceCheck(directories[index].disk)
-            loop.work.run(check) { [unowned self] in
+            let check = SpaceCheck(directories[index], isMetadataDisk: index == 0, loop.broker.config)
+            loop.work.run(check, in: .maintenance(check.disk)) { [unowned self] in
                 measuring.remove(index)
                 record(check, of: index)
             }
@@ -107,7 +115,7 @@ final class DiskMonitor {
     /// Blocks. For the start, when nothing may be written to a full disk before that is known.
     func measureSpaceNow() {
         for index in directories.indices where !directories[index].isOffline {
-            let check = SpaceCheck(directories[index].disk)
+            let check = SpaceCheck(directories[index], isMetadataDisk: index == 0, loop.broker.config)
             _ = check.step()
             record(check, of: index)
         }
@@ -164,7 +172,7 @@ final class DiskMonitor {
             } else {
                 loop.log(
                     .warning,
-                    "A log directory is slow to fsync; moving leadership of its partitions to other brokers.",
+                    "A log directory is slow to fsync; moving leadership of its partitions to brokers with faster disks.",
                     fields)
             }
         }
@@ -199,10 +207,21 @@ final class SpaceCheck: Work, @unchecked Sendable {
     let disk: BrokerDisk
     private(set) var outcome: Result<DiskSpace, DiskError>?
 
-    init(_ disk: BrokerDisk) { self.disk = disk }
+    private let lowBytes: Int64
+    /// Set on the disk of the metadata log, without which no topic can be deleted or altered.
+    private let metadataSpace: ReservedSpace?
+
+    init(_ directory: LogDirectories.Entry, isMetadataDisk: Bool, _ config: BrokerConfig) {
+        disk = directory.disk
+        lowBytes = max(config.diskMinFreeBytes, config.diskThrottleFreeBytes)
+        metadataSpace = isMetadataDisk ? directory.checkpoints?.space : nil
+    }
 
     func step() -> Bool {
-        outcome = Result { () throws(DiskError) in try disk.disk.space() }
+        outcome = Result { () throws(DiskError) in
+            try metadataSpace?.releaseReserveIfFull()
+            return try disk.preallocations.adapt(to: disk.disk, lowBytes: lowBytes)
+        }
         return false
     }
 }

@@ -21,6 +21,8 @@ final class JournalSettling: Work, @unchecked Sendable {
     let journal: Journal
     /// Everything up to there may go at the end.
     let mark: Journal.Mark?
+    /// The journal took nothing after this round began.
+    let isLast: Bool
     private let checkpoints: Checkpoints?
     private let partitions: [Partition]
     private var phase = Phase.requesting
@@ -43,11 +45,15 @@ final class JournalSettling: Work, @unchecked Sendable {
         self.disk = disk
         self.journal = journal
         self.mark = mark
+        isLast = journal.isAbandoned
         self.partitions = partitions
         self.checkpoints = checkpoints
     }
 
     var isDone: Bool { phase == .done }
+
+    /// After a failure.
+    func restart() { (phase, visited, underWay, marks, failure) = (.requesting, 0, [], [], nil) }
 
     func step() -> Bool {
         let isOneByOne = phase == .requesting && partitions.count <= Self.syncsSinglyMax

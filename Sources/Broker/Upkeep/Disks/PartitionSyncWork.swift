@@ -6,7 +6,7 @@ import Vocabulary
 final class PartitionSyncWork: Work, @unchecked Sendable {
     typealias Task = (partition: Partition, step: Partition.SyncStep)
 
-    fileprivate let directory: Int
+    let directory: Int
     private let tasks: [Task]
     private(set) var results: [(partition: Partition, synced: Partition.Synced)] = []
     /// Tasks that met a write in progress.

@@ -30,7 +30,11 @@ final class PartitionSyncer {
     }
 
     func advance() {
-        for work in queue.takeReady(at: loop.now) { loop.work.run(work) { [unowned self] in finish(work) } }
+        for work in queue.takeReady(at: loop.now) {
+            loop.work.run(work, in: .maintenance(loop.directories[work.directory].disk)) { [unowned self] in
+                finish(work)
+            }
+        }
     }
 
     /// - Parameter outcomes: empty if a data loop has completed an fsync that a journal round may wait for.
@@ -39,7 +43,7 @@ final class PartitionSyncer {
             switch outcome.owner {
             case .journal(let disk, let ticket):
                 if let error = outcome.error {
-                    disks.failed(disk, error)
+                    journalFailed(of: disk, error)
                 } else {
                     _ = disk.journal?.ended(ticket)
                 }
@@ -71,13 +75,40 @@ final class PartitionSyncer {
     /// Fsyncs the partitions that have records in the disk's journal, and then releases that part of it.
     func freeJournalSpace(on disk: BrokerDisk) {
         guard let index = loop.directories.index(of: disk), let journal = disk.journal,
-            !loop.directories[index].isOffline
+            !loop.directories[index].isOffline, !disk.isSettling.load(ordering: .relaxed)
         else { return }
         // In this order, a concurrent append is either after the mark or in the list.
         let mark = journal.mark()
         let partitions = disk.unsettled.take().compactMap { loop.upkeep.partition($0) }
         disk.isSettling.store(true, ordering: .relaxed)
         run(JournalSettling(disk, journal, mark: mark, partitions, loop.directories[index].checkpoints))
+    }
+
+    /// If only the journal's own device has failed, the directory continues without it: a last round fsyncs what
+    /// the journal held, and later appends fsync their segments.
+    func journalFailed(of disk: BrokerDisk, _ error: DiskError) {
+        guard let journal = disk.journal, journal.disk !== disk.disk else { return disks.failed(disk, error) }
+        guard journal.abandon() else { return }
+        loop.log(
+            .error,
+            "A journal's device failed; its log directory fsyncs segments instead, which is slower. Replace the device or unset log.journal.dirs, and restart the broker.",
+            [("log.dir", disk.disk.name), ("journal.dir", journal.disk.name), ("reason", "\(error)")])
+        freeJournalSpace(on: disk)
+    }
+
+    private func forgetJournal(of disk: BrokerDisk) {
+        guard let directory = loop.directories.first(where: { $0.disk === disk })?.directory else { return }
+        loop.work.run(in: .maintenance(disk)) {
+            Result { () throws(DiskError) in try disk.disk.waitingForDescriptors(directory.forgetJournal) }
+        } completion: { [unowned self] in
+            guard case .failure(let error) = $0 else { return }
+            disks.failed(disk, error)
+            retry(on: disk) { [unowned self] in forgetJournal(of: disk) }
+        }
+    }
+
+    private func retry(on disk: BrokerDisk, _ step: @escaping () -> Void) {
+        loop.timers.schedule(loop.now.adding(milliseconds: 1000)) { if disk.standing != .offline { step() } }
     }
 
     func resumeJournalRounds() {
@@ -90,10 +121,19 @@ final class PartitionSyncer {
         }
     }
 
-    private func run(_ round: JournalSettling) { loop.work.run(round) { [unowned self] in finish(round) } }
+    private func run(_ round: JournalSettling) {
+        loop.work.run(round, in: .maintenance(round.disk)) { [unowned self] in finish(round) }
+    }
 
     private func finish(_ round: JournalSettling) {
-        if let error = round.failure { return disks.failed(round.disk, error) }
+        if let error = round.failure {
+            disks.failed(round.disk, error)
+            for sync in round.takeSyncs() { loop.turn.emit(.sync(sync)) }
+            return retry(on: round.disk) { [unowned self] in
+                round.restart()
+                run(round)
+            }
+        }
         // The segment files may be incomplete, so the next start needs the whole journal.
         if round.disk.standing == .offline { return }
         guard round.isDone else {
@@ -102,6 +142,9 @@ final class PartitionSyncer {
             return resumeJournalRounds()
         }
         round.disk.isSettling.store(false, ordering: .relaxed)
+        if round.journal.isAbandoned {
+            return round.isLast ? forgetJournal(of: round.disk) : freeJournalSpace(on: round.disk)
+        }
         guard let (write, ticket) = round.journal.release(round.mark) else { return }
         loop.turn.emit(
             .sync(

@@ -51,7 +51,7 @@ final class TailWriter {
         guard !queues[index].isRunning, !queues[index].waiting.isEmpty else { return }
         queues[index].isRunning = true
         let batch = TailWrites(exchange(&queues[index].waiting, with: []))
-        loop.work.run(batch) { [unowned self] in
+        loop.work.run(batch, in: .maintenance(loop.directories[index].disk)) { [unowned self] in
             queues[index].isRunning = false
             for (entry, error) in zip(batch.entries, batch.errors) { finish(entry, error, in: index) }
             loop.directories[index].disk.tails.budget.pressureHandled()

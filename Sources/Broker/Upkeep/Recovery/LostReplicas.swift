@@ -100,10 +100,15 @@ final class LostReplicas {
 
     func noteMissingDirectory(of key: TopicIDPartition) { withoutDirectory.insert(key) }
 
+    /// The partition has no leader until its log is back, or an unclean election gives it up.
+    func noteMissingSoleReplica(_ key: TopicIDPartition) {
+        unreported.append(UnsoundReplica(key: key, directory: nil))
+    }
+
     @_optimize(none)
     func allLogsOpened() {
         let image = loop.image
-        for replica in unreported.prefix(Self.warningsMax) {
+        for replica in unreported.filter({ !withoutDirectory.contains($0.key) }).prefix(Self.warningsMax) {
             let id = TopicPartition(
                 topic: image.topic(replica.key.topic)?.name ?? "", partition: replica.key.partition)
             loop.log(
@@ -130,6 +135,7 @@ final class LostReplicas {
         let (id, image) = (directory.identity.directoryID, loop.image)
         guard let recorded = image.storageEpochs[id], directory.storageEpoch ?? -1 < recorded else { return }
         let keys = image.partitions.compactMap { $0.value.directories == [id] ? $0.key : nil }
+            .filter { !withoutDirectory.contains($0) }
         if keys.isEmpty { return }
         let names = Set(keys.compactMap { image.topic($0.topic)?.name }).sorted().prefix(Self.warningsMax)
         loop.log(
@@ -178,13 +184,12 @@ final class LostReplicas {
         provisioner.createLog(key.partition, of: topic, in: index)
     }
 
-    /// Gives up a corrupt leader replica if another one is in sync. The scrubber cannot repair a compacted log,
-    /// whose batches differ between replicas.
-    func replaceCorruptLeader(_ partition: Partition) {
-        let key = partition.key
-        guard partition.isLed, !mover.isMoving(partition), let state = loop.image.partitions[key],
-            state.leader == loop.nodeID,
-            state.isr.count > 1
+    /// Gives up a corrupt replica if another one is in sync. The scrubber cannot repair a compacted log, whose
+    /// batches differ between replicas.
+    func replaceCorrupt(_ partition: Partition) {
+        guard loop.upkeep.partition(partition.key) === partition, partition.offlineReason == nil,
+            !mover.isMoving(partition), let state = loop.image.partitions[partition.key],
+            state.leader != .none, state.isr.contains(where: { $0 != loop.nodeID })
         else { return }
         giveUp(partition)
     }
@@ -199,7 +204,6 @@ final class LostReplicas {
             "A closed log cannot be opened; the replica is offline, and is copied again if another one leads.",
             partition.id.logFields + [("reason", reason)])
         giveUp(partition)
-        leaderChanges.followedLeaderChanged(of: partition)
     }
 
     private func giveUp(_ partition: Partition) {
@@ -209,6 +213,7 @@ final class LostReplicas {
             partition.takeOffline("its log is corrupt", isSole ? .kafkaStorageError : .notLeaderOrFollower)
                 .wake, for: partition)
         provisioner.detachLog(of: partition)
+        leaderChanges.followedLeaderChanged(of: partition)
         if let index = loop.directories.index(of: partition.disk) {
             loop.directories[index].partitionCount -= 1
         }

@@ -146,7 +146,14 @@ final class PartitionLoader {
         let recorded = state.directory(on: loop.nodeID)
         // An existing log wins over the recorded directory: the broker may have stopped before it reported a move.
         let existing = found.first { directories[$0].disk.directoryID == recorded } ?? found.first
-        let chosen = existing ?? directories.choose(for: recorded, isElsewhereToo: state.replicas.count > 1)
+        var chosen = existing ?? directories.choose(for: recorded, isElsewhereToo: state.replicas.count > 1)
+        // A mount point without its volume can be formatted with the volume's directory id.
+        if existing == nil, state.replicas.count == 1, let home = chosen.map({ directories[$0] }),
+            home.disk.directoryID == recorded, home.directory?.rollback(from: loop.image) != nil
+        {
+            chosen = nil
+            losses.noteMissingSoleReplica(TopicIDPartition(topic: topic, partition: id.partition))
+        }
         if let chosen { directories[chosen].partitionCount += 1 }
         for index in found where index != existing {
             setAside(
@@ -218,7 +225,9 @@ final class PartitionLoader {
     private func replica(_ job: LogOpenJob, _ outcome: OpenedLog?) -> Partition {
         guard let index = job.directory, let outcome, !directories[index].isOffline else {
             losses.noteMissingDirectory(of: job.key)
-            return offlineReplica(job, "its log directory is missing or offline")
+            return offlineReplica(
+                job, "its log directory is missing, empty or offline; mount its volume and restart the broker"
+            )
         }
         switch outcome {
         case .log(let log, let report):

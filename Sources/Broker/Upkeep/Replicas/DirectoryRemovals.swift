@@ -28,7 +28,7 @@ struct DirectoryRemovals {
 final class DirectoryRemoval: Work, @unchecked Sendable {
     let disk: BrokerDisk
     fileprivate(set) var names: [String]
-    private(set) var failure: DiskError?
+    private(set) var failures: [(name: String, error: DiskError)] = []
 
     fileprivate init(disk: BrokerDisk, _ name: String) {
         self.disk = disk
@@ -40,7 +40,7 @@ final class DirectoryRemoval: Work, @unchecked Sendable {
         do throws(DiskError) {
             try disk.disk.removeDirectory(name)
         } catch {
-            if error.reason != .notFound { failure = failure ?? error }
+            if error.reason != .notFound { failures.append((name, error)) }
         }
         return !names.isEmpty
     }

@@ -225,6 +225,14 @@ package final class LogMover {
         }
         guard let released = partition.release("it is moving to \(move.disk.disk.name)") else {
             guard partition.offlineReason == nil else { return abandon(move) }
+            if partition.reader?.isClosed == true {
+                // A log that fails to open goes offline, which ends the move.
+                return loop.work.run(in: .maintenance(partition.disk)) {
+                    try? partition.openLog()
+                } completion: { [unowned self] _ in
+                    if move === current { resumesAt = loop.now.adding(milliseconds: BusyPartitions.retryMs) }
+                }
+            }
             return resumesAt = loop.now.adding(milliseconds: BusyPartitions.retryMs)
         }
         loop.wake(released.wake, for: partition)

@@ -75,7 +75,7 @@ final class LogProvisioner {
         for partition in sync { syncer.sync(partition) }
         for partition in fetch { roles.startFetching(partition) }
         while let work = orders.takeNext(now: loop.turn.now) {
-            loop.work.run(work) { [unowned self] in finish(work) }
+            loop.work.run(work, in: .maintenance(work.orders[0].disk)) { [unowned self] in finish(work) }
         }
     }
 
@@ -194,7 +194,8 @@ final class LogProvisioner {
 
     private func retired(_ order: DirectoryOrder, _ outcome: DirectoryOrder.Outcome, delayMs: Int64) {
         switch outcome {
-        case .retired(let name?): scheduleRemoval(of: name, on: order.disk, afterMs: delayMs)
+        case .retired(let name?):
+            scheduleRemoval(of: name, on: order.disk, afterMs: order.disk.standing == .full ? 0 : delayMs)
         case .retired(nil): break
         // The disk's failure is already logged.
         case .failed(.disk(let error)) where error.reason == .offline: break
@@ -213,8 +214,11 @@ final class LogProvisioner {
 
     func removeDueDirectories() {
         for removal in removals.takeDue(at: loop.now) {
-            loop.work.run(removal) { [unowned disks] in
-                if let error = removal.failure { disks.failed(removal.disk, error) }
+            loop.work.run(removal, in: .maintenance(removal.disk)) { [unowned self] in
+                for (name, error) in removal.failures {
+                    disks.failed(removal.disk, error)
+                    scheduleRemoval(of: name, on: removal.disk)
+                }
             }
         }
     }

@@ -29,6 +29,11 @@ final class ReplicaRoles {
         updateRemoteLog(of: partition)
         let before = partition.leadership
         guard let loops = partition.become(state, on: loop.nodeID) else {
+            let wasLed = partition.isLed
+            loop.wake(partition.resignIfDeposed(by: state), for: partition)
+            if wasLed, !partition.isLed, TopicName.isInternal(partition.id.topic) {
+                leaderChanges.coordinatorMoved()
+            }
             return busy.deferState(state, of: partition)
         }
         loop.wake(loops, for: partition)

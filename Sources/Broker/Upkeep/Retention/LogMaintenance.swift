@@ -39,7 +39,9 @@ final class LogMaintenance {
                 hasShareGroups: loop.image.metadataVersion >= .healthReports
                     && loop.image.topicIDs[TopicName.shareGroupState] != nil, now: loop.turn.now
             )
-            loop.work.run(round) { [unowned self] in finish(round) }
+            loop.work.run(round, in: .maintenance(directories[order.directory].disk)) { [unowned self] in
+                finish(round)
+            }
         }
         if loop.phase == .serving {
             for directory in directories { directory.checkpoints?.keepHighWatermarks(false) }
@@ -75,7 +77,7 @@ final class LogMaintenance {
         }
         if !round.expiries.isEmpty { loop.post(.data(.share(RetentionCheck(round.expiries)), to: LoopID(0))) }
         loop.upkeep.ended(round, now: loop.turn.now)
-        if let error = round.failure { disks.failed(loop.directories[round.order.directory].disk, error) }
+        for error in round.failures { disks.failed(loop.directories[round.order.directory].disk, error) }
         roundEnded()
     }
 }

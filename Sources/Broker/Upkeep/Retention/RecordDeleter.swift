@@ -127,7 +127,7 @@ package final class RecordDeleter {
         }
         if targets.isEmpty { return completion(outcomes) }
         let work = RecordDeletion(targets, now: loop.turn.now.timestamp)
-        loop.work.run(work) { [unowned self] in
+        loop.work.run(work, in: WorkPlace(maintaining: targets.map(\.partition.disk))) { [unowned self] in
             var (deleted, awaited) = ([(partition: Partition, start: Offset)](), [Int]())
             for (index, outcome) in work.outcomes.enumerated() {
                 let (partition, position) = (work.targets[index].partition, positions[index])

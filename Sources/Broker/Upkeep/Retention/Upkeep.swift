@@ -32,6 +32,8 @@ final class Upkeep {
         var isRoundUnderWay = false
     }
 
+    private static let retryMs: Int64 = 10_000
+
     private var entries = [TopicIDPartition: Entry]()
     private var waiting: [Waiting]
     private var retention = DueList<Timestamp, TopicIDPartition>()
@@ -217,6 +219,11 @@ final class Upkeep {
     /// A round is over: what it saw says who is due when.
     func ended(_ round: UpkeepRound, now: Moment) {
         waiting[round.order.directory].isRoundUnderWay = false
+        for partition in round.failedRetention where entries[partition.key]?.partition === partition && partition.offlineReason == nil {
+            let due = Timestamp(milliseconds: now.timestamp.milliseconds + min(retentionMs, Self.retryMs))
+            entries[partition.key]!.retentionDue = due
+            retention.add(partition.key, at: due)
+        }
         for (partition, sight) in round.sights where entries[partition.key]?.partition === partition {
             take(sight, of: partition.key, now)
             let lag = partition.replicaLag

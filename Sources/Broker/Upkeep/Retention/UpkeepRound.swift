@@ -49,12 +49,14 @@ final class UpkeepRound: Work, @unchecked Sendable {
     private(set) var overProducerLimit: [Partition] = []
     /// Tiered logs whose local retention is due for records that are not uploaded.
     private(set) var awaitingUpload: [(partition: Partition, end: Offset)] = []
+    /// Logs whose retention must be repeated.
+    private(set) var failedRetention: [Partition] = []
     private(set) var syncs: [SyncRequest] = []
     /// Replicas that have been behind for too long are not in sync.
     private(set) var proposals: [PartitionProposal] = []
     /// Partitions whose high watermark no longer waits for a follower.
     private(set) var advanced: [(partition: Partition, wake: UInt64)] = []
-    private(set) var failure: DiskError?
+    private(set) var failures: [DiskError] = []
 
     /// Logs visited in one step.
     private static let stepVisits = 64
@@ -94,7 +96,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         if duties.contains(.retention) { applyRetention(to: partition) }
         if duties.contains(.checkpoint) {
             // It is idle if nothing was appended since the last checkpoint.
-            do { try partition.storage.closeIfIdle() } catch { failure = failure ?? error }
+            do { try partition.storage.closeIfIdle() } catch { failures.append(error) }
             requestSync(of: partition, checkpoint: true)
             partition.noteChange()  // Looked at once more: it may be behind still.
         }
@@ -119,7 +121,11 @@ final class UpkeepRound: Work, @unchecked Sendable {
             // Without room for it retention goes on: it makes some.
             try? checkpoints?.willDelete(partition.id, partition.topicID, below: start)
         }
-        guard let (deleted, start, sight) = attempt(try partition.storage.applyRetention(scope, now: now)) else { return }
+        guard let (deleted, start, sight) = attempt(try partition.storage.applyRetention(scope, now: now)) else {
+            // Some segments may be gone all the same.
+            if let start = partition.reader?.startOffset { deletions.append((partition, [], start, partition.startMoved(to: start))) }
+            return failedRetention.append(partition)
+        }
         sights.append((partition, sight))
         if !deleted.isEmpty { deletions.append((partition, deleted, start, partition.startMoved(to: start))) }
     }
@@ -150,7 +156,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         do throws(DiskError) {
             if let sync = try partition.requestSync(loop: .control, checkpoint: checkpoint) { syncs.append(sync) }
         } catch {
-            failure = failure ?? error
+            failures.append(error)
         }
     }
 
@@ -159,7 +165,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
         do {
             return try operation()
         } catch {
-            if let error = (error as? Partition.Failure)?.diskError { failure = failure ?? error }
+            if let error = (error as? Partition.Failure)?.diskError { failures.append(error) }
             return nil
         }
     }
@@ -194,7 +200,7 @@ final class UpkeepRound: Work, @unchecked Sendable {
             try checkpoints?.note(seen, seenAfter: cuts)
         } catch {
             // Nobody has lost anything by a full disk: they are looked at again.
-            if !error.isResourceShortage { failure = failure ?? error }
+            if !error.isResourceShortage { failures.append(error) }
             for partition in order.changed { partition.noteChange() }
         }
     }

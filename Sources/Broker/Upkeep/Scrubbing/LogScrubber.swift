@@ -106,18 +106,18 @@ final class LogScrubber {
     func stepEnded(_ scrub: LogScrub) {
         if let (disk, error) = scrub.failure { disks.failed(disk, error) }
         for (partition, readError) in scrub.needingCopy where partition.offlineReason == nil {
-            losses.replaceCorruptLeader(partition)
+            losses.replaceCorrupt(partition)
             let isReplaced = partition.offlineReason != nil
             if let readError {
                 let message =
                     isReplaced
-                    ? "A log cannot be read; another replica takes over, and this one is copied again."
+                    ? "A log cannot be read; it is copied again from another replica."
                     : "A log cannot be read; check the disk."
                 loop.log(.error, message, partition.id.logFields + [("reason", "\(readError)")])
             } else if isReplaced {
                 loop.log(
                     .error,
-                    "A compacted log is corrupt; another replica takes over, and this one is copied again.",
+                    "A compacted log is corrupt; it is copied again from another replica.",
                     partition.id.logFields)
             }
         }

@@ -106,7 +106,7 @@ package enum PrometheusText {
             sum(\.truncationsRefused))
         counter(
             &text, "broker_replica_recopies_total",
-            "Replicas that were deleted and copied again because they missed tombstones or markers.", sum(\.replicasRecopied))
+            "Replicas that were deleted and copied again because they missed tombstones or markers, or after an unclean election.", sum(\.replicasRecopied))
         gauge(
             &text, "broker_compaction_blocked_partitions", "Partitions whose expired tombstones or markers wait for a replica.",
             Double(control.compactionBlocked))

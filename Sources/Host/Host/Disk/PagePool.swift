@@ -49,10 +49,17 @@ package final class PagePool: Sendable {
             if state.idle < state.queue.count - state.head, state.threads.count < threadsMax,
                 !state.isStopping
             {
-                state.threads.append(HostThread("pages-\(state.threads.count)") { [self] in run() })
+                addThread(&state)
             }
         }
         state.wakeOne()
+    }
+
+    /// Threads start on demand. One that is started early cannot be refused when it is needed.
+    func startFirstThread() { state.withLock { addThread(&$0) } }
+
+    private func addThread(_ state: inout State) {
+        state.threads.append(HostThread("pages-\(state.threads.count)") { [self] in run() })
     }
 
     /// Drops what is queued and ends the threads.

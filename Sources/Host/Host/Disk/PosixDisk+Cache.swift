@@ -36,7 +36,7 @@ extension PosixDisk {
     package func readResident(
         _ file: FileID, at position: Int64, into buffer: UnsafeMutableRawBufferPointer
     ) throws(DiskError) -> Int {
-        try withDescriptor(file, "read") { descriptor throws(DiskError) in
+        try withOpenDescriptor(file, "read") { descriptor throws(DiskError) in
             while true {
                 let count = nt_read_resident(descriptor, buffer.baseAddress, buffer.count, position)
                 if count >= 0 { return count }
@@ -50,7 +50,7 @@ extension PosixDisk {
                 default: throw self.error("read", file)
                 }
             }
-        }
+        } ?? 0
     }
 
     /// Brings the range into the page cache; blocks as long as the disk takes.

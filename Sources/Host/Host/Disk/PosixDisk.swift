@@ -140,6 +140,8 @@ package final class PosixDisk: Disk {
                 try syncAll()  // Needs no new descriptor.
             }
         }
+        // Linux reports a write-back error to only one of several concurrent calls.
+        try checkOnline("fsync", "")
     }
 
     private func openAndSync(_ target: SyncTarget) throws(DiskError) {
@@ -258,6 +260,15 @@ package final class PosixDisk: Disk {
         return result
     }
 
+    /// The same for an event loop.
+    /// - Returns: nil if the file would have to be opened first.
+    func withOpenDescriptor<Result>(_ file: FileID, _ operation: String, _ body: (Int32) throws(DiskError) -> Result) throws(DiskError) -> Result? {
+        if offline.isSet { throw offline.error(operation, name) }
+        guard let descriptor = pins.pinIfOpen(file) else { return nil }
+        defer { unpin(file) }
+        return try body(descriptor)
+    }
+
     private func unpin(_ file: FileID, wrote: Bool = false, synced: Bool = false) {
         guard pins.unpin(file, wrote: wrote, synced: synced), let stale = files.withLock({ $0.recycle(file) }) else { return }
         Glibc.close(stale)
@@ -318,6 +329,7 @@ package final class PosixDisk: Disk {
     private func knows(_ file: FileID) -> Bool { files.withLock { $0.path(of: file) } != nil }
 
     private func checkOnline(_ operation: String, _ path: String) throws(DiskError) {
+        LoopGuard.willBlock("\(operation) \(full(path))")
         if offline.isSet { throw offline.error(operation, full(path)) }
     }
 

@@ -114,7 +114,8 @@ final class SyncPool<Owner: Sendable>: Sendable {
 
     // MARK: - The threads
 
-    private func startThread() {
+    /// Threads start on demand. One that is started early cannot be refused when it is needed.
+    func startThread() {
         state.withLock { state in
             guard state.threads.count < threadsMax, !state.isStopping else { return }
             state.threads.append(HostThread("sync-\(state.threads.count)") { [self] in run() })

@@ -43,6 +43,8 @@ package final class WorkPool: Sendable {
 
     private static let spareThreadsMax = 16
 
+    private let name: String
+    private let isBackground: Bool
     private let threadsMax: Int
     private let done: @Sendable (WorkRequest) -> Void
     private let state = Monitor(State())
@@ -51,9 +53,11 @@ package final class WorkPool: Sendable {
     ///   - threadsMax: a core less than there are, so that the loops always have one.
     ///   - done: told of work that is through, on a thread of the pool.
     package init(
+        name: String = "work", isBackground: Bool = true,
         threadsMax: Int = max(1, min(8, HostResources.current.cpus - 1)),
         done: @escaping @Sendable (WorkRequest) -> Void
     ) {
+        (self.name, self.isBackground) = (name, isBackground)
         self.threadsMax = threadsMax
         self.done = done
     }
@@ -66,12 +70,20 @@ package final class WorkPool: Sendable {
         state.wakeOne()
     }
 
+    /// Threads start on demand. One that is started early cannot be refused when it is needed.
+    func startFirstThread() { state.withLock { addThread(&$0) } }
+
     /// Beyond the limit, one idle thread stands by while work is queued.
     private func addThreadIfNeeded(_ state: inout State) {
         let index = state.threads.count
         let idleWanted = index < threadsMax ? state.queued : min(state.queued, 1)
         guard state.idleThreads < idleWanted, index < threadsMax + Self.spareThreadsMax, !state.isStopping else { return }
-        state.threads.append(HostThread("work-\(index)") { [self] in run(thread: index) })
+        addThread(&state)
+    }
+
+    private func addThread(_ state: inout State) {
+        let index = state.threads.count
+        state.threads.append(HostThread("\(name)-\(index)") { [self] in run(thread: index) })
     }
 
     /// Ends the threads, each behind the step it is at; what is queued is dropped.
@@ -89,7 +101,7 @@ package final class WorkPool: Sendable {
 
     private func run(thread: Int) {
         // Loops go first where there is not enough for all. Linux keeps this by thread.
-        _ = setpriority(Int32(PRIO_PROCESS.rawValue), 0, 5)
+        if isBackground { _ = setpriority(Int32(PRIO_PROCESS.rawValue), 0, 5) }
         while let request = next(for: thread) {
             guard request.isWanted else { continue }
             if request.work.step() {

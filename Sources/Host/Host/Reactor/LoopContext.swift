@@ -42,8 +42,7 @@ final class LoopContext: Sendable {
     let quorum: Mailbox<HostMessage<QuorumMessage>>
     let control: Mailbox<ControlMessage>
     let syncPools: [ObjectIdentifier: SyncPool<SyncRequest>]
-    let pagePool: PagePool
-    let workPool: WorkPool
+    let pools: DirectoryPools
     let resolverPool: ResolverPool
     let handshakePool: HandshakePool
     let rates = ConnectionRates()
@@ -73,13 +72,13 @@ final class LoopContext: Sendable {
         quorum = Mailbox()
         let post = Self.post(to: mailboxes, control, quorum)
         self.post = post
-        workPool = WorkPool { request in post(Mail(worked: request.work, to: request.loop)) }
-        pagePool = PagePool()
+        self.pools = DirectoryPools(disks: disks, dataLoops: settings.dataLoops) { request in post(Mail(worked: request.work, to: request.loop)) }
         resolverPool = settings.resolver ?? ResolverPool(logger: logger)
         handshakePool = HandshakePool(threads: settings.tls.isEmpty ? 0 : (settings.dataLoops + 1) / 2)
         refusals = RefusalLog(logger)
         var pools: [ObjectIdentifier: SyncPool<SyncRequest>] = [:]
         for disk in disks { pools[ObjectIdentifier(disk)] = SyncPool(disk: disk, observe: observeSync, together: SyncRequest.targetsSynced) }
+        for pool in pools.values { pool.startThread() }
         syncPools = pools
     }
 
@@ -116,7 +115,7 @@ final class LoopContext: Sendable {
                 if mailboxes[loop.index].enqueue(.broker(message)) { loopsToWake |= loop.bit }
             case .post(let mail): post(mail)
             case .log(let line): logger.log(line)
-            case .work(let request): workPool.run(request)
+            case .work(let request): pools.run(request)
             case .object(let request, let mail):
                 guard let store = settings.objectStore else {
                     post(mail(.failure(.noStore)))
@@ -129,7 +128,7 @@ final class LoopContext: Sendable {
             case .sync(let request): if !write(request) { sync(request) }
             case .writeBack(let range):
                 guard let disk = range.disk as? PosixDisk else { continue }
-                pagePool.move(.init(.write, disk: disk, file: range.file, position: range.position, count: range.count))
+                pools.move(.init(.write, disk: disk, file: range.file, position: range.position, count: range.count))
             }
         }
     }

@@ -125,11 +125,7 @@ extension LoopThread {
                 if try region.read(into: room, mayWait: false) == room.count {
                     return .sent(room.count)
                 }
-                let inFile = min(room.count, region.writtenCount)
-                if mayWait, try disk.size(region.file) >= region.position + Int64(inFile) {
-                    return warm(connection, disk, region, min(region.byteCount, Self.sendfileChunk))
-                }
-                if !mayWait { return .waits }
+                return mayWait ? warm(connection, disk, region, min(region.byteCount, max(room.count, Self.sendfileChunk))) : .waits
             }
             if try region.read(into: room) == room.count {
                 return .sent(room.count)
@@ -194,13 +190,14 @@ extension LoopThread {
         guard let disk = region.disk as? PosixDisk else { return sendCopied(connection, region) }
         do throws(DiskError) {
             let isWarm = isWarm(connection, region, chunk)
-            let sent = try disk.withDescriptor(region.file, "sendfile") { file throws(DiskError) -> Int in
+            func transfer(_ file: Int32) throws(DiskError) -> Int {
                 if !isWarm, !PosixDisk.isResident(file, region.position, chunk) { return -2 }
                 while true {
                     let sent = nt_sendfile(connection.descriptor, file, region.position, chunk)
                     if sent >= 0 || errno != EINTR { return sent }
                 }
             }
+            let sent = try isWarm ? disk.withDescriptor(region.file, "sendfile", transfer) : disk.withOpenDescriptor(region.file, "sendfile", transfer) ?? -2
             if sent == -2 { return warm(connection, disk, region, chunk) }
             if sent < 0 {
                 if errno == EIO { return unreadable(connection, region, disk.error("sendfile", region.file)) }
@@ -247,7 +244,7 @@ extension LoopThread {
         connection.warmed = (region.file, region.position + Int64(count))
         let mailbox = mailbox
         let key = connection.key
-        context.pagePool.move(
+        context.pools.move(
             PagePool.Request(disk: disk, file: region.file, position: region.position, count: count) {
                 mailbox.post(.warmed(key))
             })

@@ -187,7 +187,7 @@ package final class Reactor: Sendable {
         context.resolverPool.stop()
         return quorumThread.withLock { $0 }?.join(by: deadline) ?? true
             && context.syncPools.values.allSatisfy { $0.stop(by: deadline) }
-            && context.pagePool.stop(by: deadline) && context.workPool.stop(by: deadline)
+            && context.pools.stop(by: deadline)
             && context.handshakePool.stop(by: deadline)
     }
 }

@@ -6,8 +6,8 @@ import Glibc
 /// `needletail log`: commands for the files of a log directory.
 struct LogCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "log", abstract: "Inspect the files of a log directory, and recover truncated records.",
-        subcommands: [LogDump.self, LogReplay.self, LogDismiss.self])
+        commandName: "log", abstract: "Inspect and repair the files of a log directory, and recover truncated records.",
+        subcommands: [LogDump.self, LogTruncate.self, LogReplay.self, LogDismiss.self])
 }
 
 struct LogDump: ParsableCommand {

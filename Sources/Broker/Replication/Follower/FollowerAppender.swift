@@ -1,0 +1,94 @@
+import CommitLog
+import Loops
+import Partitions
+import Records
+import Requests
+import Vocabulary
+
+/// Appends the records that one loop has fetched: in memory if it can, and otherwise through the disk's queue.
+/// A replica's stream continues meanwhile, so it tracks where the log will end.
+final class FollowerAppender {
+
+    private struct Backlog {
+        var end: Offset
+        var highWatermark: Offset
+        var byteCount: Int = 0
+        var drained: ((_ hasFailed: Bool) -> Void)?
+    }
+
+    private static let partitionBytesMax: Int = 4 << 20
+
+    private unowned let loop: LoopEnvironment
+    private unowned let writer: PartitionWriter
+    private var backlogs: [ObjectIdentifier: Backlog] = [:]
+
+    init(loop: LoopEnvironment, writer: PartitionWriter) { (self.loop, self.writer) = (loop, writer) }
+
+    /// Where the log will end. Nil if no records are queued.
+    func queuedEnd(of partition: Partition) -> Offset? {
+        backlogs.isEmpty ? nil : backlogs[ObjectIdentifier(partition)]?.end
+    }
+
+    /// Replaces what happens when the partition's queued records have been written.
+    func whenDrained(_ partition: Partition, _ action: ((_ hasFailed: Bool) -> Void)?) {
+        backlogs[ObjectIdentifier(partition)]?.drained = action
+    }
+
+    func follow(highWatermark: Offset, in partition: Partition, epoch: LeaderEpoch) {
+        if !backlogs.isEmpty { backlogs[ObjectIdentifier(partition)]?.highWatermark = highWatermark }
+        writer.wake(partition.follow(highWatermark: highWatermark, epoch: epoch), for: partition)
+    }
+
+    /// - Returns: nil if the records need `enqueue`.
+    func appendInMemory(
+        _ records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch, highWatermark: Offset
+    ) -> Partition.Appended? {
+        guard queuedEnd(of: partition) == nil,
+            let appended = partition.appendInMemory(
+                fetched: records, epoch: epoch, highWatermark: highWatermark, loop: loop.id,
+                now: loop.turn.now.timestamp)
+        else { return nil }
+        writer.complete(appended, on: partition, byteCount: records.count, isLate: false)
+        return appended
+    }
+
+    /// - Returns: whether the next records may follow before these are written.
+    func enqueue(
+        _ records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch, highWatermark: Offset,
+        isCatchingUp: Bool,
+        completion: @escaping (Partition.Appended) -> Void
+    ) -> Bool {
+        let (key, queue, bytes) = (
+            ObjectIdentifier(partition), writer.queue(of: partition.disk), Array(records)
+        )
+        var backlog = backlogs[key] ?? Backlog(end: partition.logEnd, highWatermark: highWatermark)
+        let start = backlog.end
+        var position = 0
+        while position < records.count, let header = try? BatchHeader(records.bytes, at: position) {
+            (backlog.end, position) = (Offset(header.nextOffset), position + header.sizeInBytes)
+        }
+        backlog.byteCount += bytes.count
+        backlogs[key] = backlog
+        queue.hold(bytes.count)
+        queue.add(for: partition) { [id = loop.id, now = loop.turn.now.timestamp] in
+            bytes.withUnsafeBytes {
+                partition.append(
+                    fetched: $0, at: start, epoch: epoch, highWatermark: highWatermark,
+                    catchesUp: isCatchingUp, loop: id, now: now)
+            }
+        } completion: { [unowned self] appended in
+            queue.hold(-bytes.count)
+            writer.complete(appended, on: partition, byteCount: bytes.count, isLate: true)
+            backlogs[key]?.byteCount -= bytes.count
+            let ended = backlogs[key]?.byteCount == 0 ? backlogs.removeValue(forKey: key) : nil
+            if let ended, ended.highWatermark > highWatermark {
+                follow(highWatermark: ended.highWatermark, in: partition, epoch: epoch)
+            }
+            completion(appended)
+            ended?.drained?(appended.failure != nil)
+        }
+        // Jobs on a closed log are not ordered.
+        return position == records.count && backlog.byteCount < Self.partitionBytesMax
+            && partition.reader?.isClosed != true
+    }
+}

@@ -1,0 +1,54 @@
+import Loops
+import Partitions
+import Ports
+import Vocabulary
+
+/// The threads for work off the loops. Each log directory has its own, so that a hung disk cannot use up those of
+/// another.
+struct DirectoryPools: Sendable {
+    private struct Pools {
+        let appends: WorkPool
+        let maintenance: WorkPool
+        let pages: PagePool = PagePool()
+    }
+
+    private let shared: Pools
+    private let byDisk: [ObjectIdentifier: Pools]
+
+    init(disks: [any Disk], dataLoops: Int, done: @escaping @Sendable (WorkRequest) -> Void) {
+        func makePools() -> Pools {
+            Pools(
+                appends: WorkPool(
+                    name: "append", isBackground: false, threadsMax: dataLoops * WorkPlace.appendsPerLoopMax,
+                    done: done),
+                maintenance: WorkPool(done: done))
+        }
+        shared = makePools()
+        byDisk = Dictionary(disks.map { (ObjectIdentifier($0), makePools()) }) { first, _ in first }
+        shared.maintenance.startFirstThread()
+        for pools in byDisk.values {
+            pools.appends.startFirstThread()
+            pools.maintenance.startFirstThread()
+            pools.pages.startFirstThread()
+        }
+    }
+
+    private subscript(disk: any Disk) -> Pools { byDisk[ObjectIdentifier(disk)] ?? shared }
+
+    func run(_ request: WorkRequest) {
+        switch request.place {
+        case .shared: shared.maintenance.run(request)
+        case .maintenance(let disk): self[disk.disk].maintenance.run(request)
+        case .appends(let disk): self[disk.disk].appends.run(request)
+        }
+    }
+
+    func move(_ request: PagePool.Request) { self[request.disk].pages.move(request) }
+
+    /// - Returns: whether all threads have ended by then.
+    func stop(by deadline: Instant) -> Bool {
+        ([shared] + byDisk.values).allSatisfy {
+            $0.pages.stop(by: deadline) && $0.appends.stop(by: deadline) && $0.maintenance.stop(by: deadline)
+        }
+    }
+}

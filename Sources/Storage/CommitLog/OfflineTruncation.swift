@@ -1,0 +1,96 @@
+package import Ports
+import Records
+package import Vocabulary
+
+/// Truncates each corrupt segment of a stopped broker's log before its first invalid batch, and saves what
+/// it removes. Blocks on the disk.
+package struct OfflineTruncation {
+    package struct CorruptSegment {
+        /// Relative to the log directory.
+        package let path: String
+        /// From the first invalid batch to the end of the file.
+        package let removedBytes: Range<Int64>
+        /// The first offset that is removed.
+        package let offset: Offset
+        package let reason: String
+        /// The valid batches after the corruption.
+        package let validBatchCount: Int
+        fileprivate let parts: [SavedTailWriter.Part]
+    }
+
+    package private(set) var segmentCount: Int = 0
+    package private(set) var corruptSegments: [CorruptSegment] = []
+    private let disk: any Disk
+    private let partition: TopicPartition
+    private let now: Timestamp
+
+    /// Verifies every batch, and changes nothing.
+    @_optimize(none)
+    package init(_ partition: TopicPartition, on disk: any Disk, now: Timestamp) throws(DiskError) {
+        (self.disk, self.partition, self.now) = (disk, partition, now)
+        for base in Inventory(try disk.list(partition.description)).segments.sorted() {
+            let segment = try Segment.open(disk, partition.description, base, hasAborted: false, now: now)
+            segmentCount += 1
+            if let found = try verify(segment) { corruptSegments.append(found) } else { segment.close(disk) }
+        }
+    }
+
+    private func verify(_ segment: Segment) throws(DiskError) -> CorruptSegment? {
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: 1 << 20)
+        var (position, next) = (Int64(0), segment.baseOffset)
+        while true {
+            switch try scanner.checkedHeader(at: position) {
+            case .end: return nil
+            case .damaged(let reason): return try describe(segment, from: position, next, reason)
+            // The checksum does not cover the base offset.
+            case .batch(let header)
+            where header.baseOffset < next.value || !segment.canHold(header.lastOffset):
+                return try describe(
+                    segment, from: position, next, "offset \(header.baseOffset) is out of order")
+            case .batch(let header):
+                (position, next) = (position + Int64(header.sizeInBytes), Offset(header.nextOffset))
+            }
+        }
+    }
+
+    /// Runs of valid batches are saved as segments, so that they can be replayed, and the rest as it is.
+    private func describe(_ segment: Segment, from start: Int64, _ offset: Offset, _ reason: String)
+        throws(DiskError) -> CorruptSegment
+    {
+        let valid = try segment.soundBatches(disk, behind: start, expected: offset)
+        var parts: [SavedTailWriter.Part] = []
+        var (position, next) = (start, offset)
+        func addInvalidBytes(upTo end: Int64) {
+            parts.append(.init(segment: segment, range: position..<end, baseOffset: next, suffix: ".corrupt"))
+        }
+        for batch in valid {
+            if batch.position == position, let run = parts.popLast() {
+                parts.append(
+                    .init(
+                        segment: segment, range: run.range.lowerBound..<batch.next, baseOffset: run.baseOffset
+                    ))
+            } else {
+                addInvalidBytes(upTo: batch.position)
+                parts.append(.init(segment: segment, range: batch.position..<batch.next, baseOffset: next))
+            }
+            (position, next) = (batch.next, batch.end)
+        }
+        addInvalidBytes(upTo: segment.size)
+        return CorruptSegment(
+            path: segment.path, removedBytes: start..<segment.size, offset: offset, reason: reason,
+            validBatchCount: valid.count, parts: parts)
+    }
+
+    /// - Returns: the directory with the removed bytes. It is reported until it is resolved, if it has valid batches.
+    @_optimize(none)
+    package func truncate(_ corrupt: CorruptSegment) throws(DiskError) -> String {
+        let metadata = try disk.readWhole(partition.description + "/" + LogPaths.metadata)
+        let name = try SavedTailWriter.save(
+            corrupt.parts, of: partition, metadata.flatMap(PartitionMetadata.decode) ?? .zero,
+            from: corrupt.offset, isUnresolved: corrupt.validBatchCount > 0, on: disk, now: now)
+        let file = corrupt.parts[0].segment.log
+        try disk.truncate(file, to: corrupt.removedBytes.lowerBound)
+        try disk.sync(.file(file))
+        return name
+    }
+}
