@@ -44,11 +44,15 @@ struct MembershipTests {
             one.hear(.matched(term: 1, durable: 2), from: 4).contains(.proposeVoters(voterSet(1, 2, 3, 4))))
     }
 
-    @Test func `a third voter gets the entry that adds it only after the second has it`() {
+    @Test(arguments: [false, true])
+    func `a third voter gets the entry that adds it only after both others have it`(isLeaderLast: Bool) {
         var one = leader(voters: voterSet(1, 2))
         _ = one.step(.addVoter(voter(3)))
         _ = one.hear(.matched(term: 1, durable: 2), from: 3)
-        one.propose(1, voterSet: voterSet(1, 2, 3))
+        _ = one.step(.proposed(end: 3, voterSet: voterSet(1, 2, 3)))
+        var events: [RaftEvent] = [.durable(end: 3), .received(.matched(term: 1, durable: 3), from: key(2))]
+        if isLeaderLast { events.reverse() }
+        _ = one.step(events[0])
         func isSent() -> Bool {
             one.outgoing(to: 3).contains {
                 guard case .append(let message) = $0, case .append(let append) = message.body else { return false }
@@ -56,7 +60,7 @@ struct MembershipTests {
             }
         }
         #expect(!isSent())
-        #expect(one.hear(.matched(term: 1, durable: 3), from: 2).contains(.replicate(to: key(3))))
+        #expect(one.step(events[1]).contains(.replicate(to: key(3))))
         #expect(isSent())
     }
 

@@ -65,7 +65,8 @@ def test_log_truncate_recovers_it_and_keeps_what_it_removes(cluster):
     assert "all with a leader" in cluster.tool("cluster", "status")
 
 
-def test_valid_batches_after_the_corruption_need_force_and_can_be_replayed(new_cluster):
+@pytest.mark.parametrize("place", ["value", "base offset"])
+def test_valid_batches_after_the_corruption_need_force_and_can_be_replayed(new_cluster, place):
     cluster = new_cluster(1).start()
     cluster.create("t", [[1]])
     for value in (b"kept", b"corrupt", b"third", b"fourth"):
@@ -73,7 +74,8 @@ def test_valid_batches_after_the_corruption_need_force_and_can_be_replayed(new_c
     cluster.stop()
     directory = cluster.servers[0].partition_directory("t", 0)
     (segment,) = directory.glob("*.log")
-    corrupt = segment.read_bytes().replace(b"corrupt", b"CORRUPT")
+    corrupt = bytearray(segment.read_bytes())
+    corrupt[corrupt.index(b"corrupt") if place == "value" else len(batch([b"kept"])) + 5] ^= 1
     segment.write_bytes(corrupt)
     assert "--force" in needletail("log", "truncate", directory).stderr and segment.read_bytes() == corrupt
     assert needletail("log", "truncate", directory, "--force").returncode == 0

@@ -17,11 +17,11 @@ extension Partition {
         /// In which epoch its last record was written.
         package let lastEpoch: LeaderEpoch
         package let removals: RemovalHistory
-        let needsCopy: Bool
+        let mayNeedCopy: Bool
 
-        /// A log that must be copied again names an offset that no leader has. The leader then does not count it as caught up,
+        /// A log that may have to be copied again names an offset that no leader has. The leader then does not count it as caught up,
         /// and responds with the end of their common history.
-        package var fetchOffset: Offset { needsCopy ? Offset(.max / 2) : end }
+        package var fetchOffset: Offset { mayNeedCopy ? Offset(.max / 2) : end }
     }
 
     /// The data loop that fetches this partition from `leader`.
@@ -165,6 +165,7 @@ extension Partition {
         package let hasChanged: Bool
         /// The loops to wake.
         package let wake: UInt64
+        package var isCopiedAfterElection = false
     }
 
     /// Waits for the disk: what was cut must not come back.
@@ -199,11 +200,17 @@ extension Partition {
                     truncation?.saved = .failure(error)
                 }
             }
+            var isCopied = false
             do throws(LogError) {
                 switch adjustment {
-                case .cut(let end, let epoch):
-                    let isCopied = standing.withLock { $0.needsCopy && $0.giveUpLog() }
-                    try log.truncate(to: min(Self.commonEnd(log, epoch, end), isCopied ? start : end), now: now)
+                case .cut(let leaderEnd, let epoch):
+                    let common = Self.commonEnd(log, epoch, leaderEnd)
+                    // A log that ends where the leader's did may have been in sync since the election, and must stay.
+                    let differs = common != end || leaderEnd != end || removals.mark.offset > end
+                    isCopied = standing.withLock { $0.mayNeedCopy && differs && $0.giveUpLog() }
+                    if isCopied { try log.markUnfinishedCopy(now: now) }
+                    try log.truncate(to: isCopied ? min(start, common) : common, now: now)
+                    standing.withLock { $0.mayNeedCopy = false }
                 case .beginAnew(let start): try log.truncateFully(startAt: start, now: now)
                 case .beginAt(let start): try log.deleteRecordsDurably(before: min(start, log.endOffset), now: now)
                 case .resume(let producers): if end <= producers.offset { try log.resume(after: producers, now: now) }
@@ -217,12 +224,13 @@ extension Partition {
             }
             let wake = standing.withLock { standing in
                 standing.endMoved(from: end, of: log)
-                if log.endOffset <= log.startOffset { standing.needsCopy = false }
+                if log.endOffset <= log.startOffset { standing.mayNeedCopy = false }
                 return standing.startMoved(to: log.startOffset)
             }
             return .success(
                 Adjusted(
-                    truncation: truncation, hasChanged: (start, end, removals) != (log.startOffset, log.endOffset, log.reader.history.removals), wake: wake))
+                    truncation: truncation, hasChanged: (start, end, removals) != (log.startOffset, log.endOffset, log.reader.history.removals), wake: wake,
+                    isCopiedAfterElection: isCopied))
         }
         return try outcome.get()
     }
@@ -278,6 +286,6 @@ extension Partition.Standing {
         return Partition.Place(
             leader: leader, leaderEpoch: leaderEpoch, end: history.endOffset, durable: durable.value,
             startOffset: max(reader.startOffset, tier.leaderStart), lastEpoch: history.latestEpoch ?? .unknown, removals: history.removals,
-            needsCopy: needsCopy)
+            mayNeedCopy: mayNeedCopy)
     }
 }

@@ -30,8 +30,8 @@ extension Partition {
         /// The leader epoch of the latest unclean election.
         private(set) var uncleanEpoch: LeaderEpoch?
         /// The log is compacted, and older than the latest unclean election. Either it or the leader's may lack records
-        /// that were superseded only by lost ones, so it must be copied again.
-        var needsCopy = false
+        /// that were superseded only by lost ones, so the follower must compare their ends before it fetches.
+        var mayNeedCopy = false
         /// The leader epoch of the latest election that could not rule out a rolled-back disk.
         private(set) var unverifiedEpoch: LeaderEpoch?
         /// Everything below is committed, as far as this replica knows.
@@ -103,10 +103,10 @@ extension Partition {
             isInSync = state.isr.contains(broker)
             if isInSync { hasBeenInSync = true }
             if let epoch = state.uncleanEpoch, epoch != uncleanEpoch {
-                needsCopy = isCompacted && reader.map { $0.startOffset < logEnd && $0.history.latestEpoch ?? .unknown < epoch } == true
+                mayNeedCopy = isCompacted && reader.map { $0.startOffset < logEnd && $0.history.latestEpoch ?? .unknown < epoch } == true
             }
             // It has been in the ISR since that election.
-            if isInSync || state.eligibleLeaders.contains(broker) { needsCopy = false }
+            if isInSync || state.eligibleLeaders.contains(broker) { mayNeedCopy = false }
             (uncleanEpoch, unverifiedEpoch) = (state.uncleanEpoch, state.unverifiedEpoch)
             let isNewTerm = state.leaderEpoch > leaderEpoch
             leaderEpoch = max(leaderEpoch, state.leaderEpoch)

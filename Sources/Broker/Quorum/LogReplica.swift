@@ -254,8 +254,7 @@ final class LogReplica {
         do throws(DiskError) {
             try log.synced(sync)
             step(.durable(end: log.durableOffset))
-            // Its two fsyncs would block the heartbeats for most of an election timeout.
-            if !isSlow { try log.keepRecoveryPoint(now: turn.now.instant) }
+            try log.keepRecoveryPoint(now: turn.now.instant, isDiskSlow: isSlow)
         } catch {
             return fail("\(error)")
         }

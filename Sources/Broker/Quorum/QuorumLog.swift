@@ -269,12 +269,13 @@ package final class QuorumLog {
     }
 
     /// Writes the recovery point down, now and then: it waits for the disk.
-    func keepRecoveryPoint(now: Instant) throws(DiskError) {
+    /// - Parameter isDiskSlow: that would hold up the heartbeats for most of an election timeout, so time alone is no reason.
+    func keepRecoveryPoint(now: Instant, isDiskSlow: Bool = false) throws(DiskError) {
         let written = recoveryFile.point ?? 0
         guard log.recoveryPoint > written else { return }
         let since = pointWritten ?? Instant(nanoseconds: .min / 2)
         let bytes = byteCount(from: written, to: log.recoveryPoint)
-        guard bytes >= Self.pointBytes || now >= since.adding(milliseconds: Self.checkpointMs) else { return }
+        guard bytes >= Self.pointBytes || !isDiskSlow && now >= since.adding(milliseconds: Self.checkpointMs) else { return }
         pointWritten = now
         try writePoint()
     }

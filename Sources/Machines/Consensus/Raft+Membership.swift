@@ -57,7 +57,7 @@ extension Raft {
         guard let new = voterSets.last, new.offset >= max(committed, replica.next), let old = voterSets.dropLast().last?.voters,
             old.voters.count == 2, new.voters.contains(replica.key), !old.contains(replica.key)
         else { return false }
-        return office.replicas.contains { old.contains($0.key) && $0.match <= new.offset }
+        return old.contains(me) && durableEnd <= new.offset || office.replicas.contains { old.contains($0.key) && $0.match <= new.offset }
     }
 
     // MARK: Wishes

@@ -83,6 +83,15 @@ extension Log {
         }
     }
 
+    /// Call before deleting all records: what a crash leaves of them then cannot pass for a whole log.
+    package func markUnfinishedCopy(now: Timestamp) throws(LogError) {
+        do throws(DiskError) {
+            try setRemovals(compaction.removals.removing(below: endOffset, now: now), stores: false)
+        } catch {
+            guard error.isResourceShortage else { throw .disk(error) }
+        }
+    }
+
     /// The log continues with records that do not come from the source of its unfinished copy.
     package func abandonCopy(now: Timestamp) throws(DiskError) {
         try setRemovals(compaction.removals.limited(to: endOffset, now: now), stores: false)

@@ -38,16 +38,20 @@ package struct OfflineTruncation {
     private func verify(_ segment: Segment) throws(DiskError) -> CorruptSegment? {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: 1 << 20)
         var (position, next) = (Int64(0), segment.baseOffset)
+        var followsGap = false
+        var previous = (position: position, offset: next)
         while true {
             switch try scanner.checkedHeader(at: position) {
             case .end: return nil
             case .damaged(let reason): return try describe(segment, from: position, next, reason)
-            // The checksum does not cover the base offset.
-            case .batch(let header)
-            where header.baseOffset < next.value || !segment.canHold(header.lastOffset):
-                return try describe(
-                    segment, from: position, next, "offset \(header.baseOffset) is out of order")
             case .batch(let header):
+                guard header.baseOffset >= next.value, segment.canHold(header.lastOffset) else {
+                    // The checksum does not cover the base offset. After a gap, the previous batch's may be the wrong one.
+                    let isRaised = header.baseOffset < next.value && header.baseOffset > previous.offset.value
+                    let (start, offset) = isRaised && followsGap ? previous : (position, next)
+                    return try describe(segment, from: start, offset, "a base offset is out of order")
+                }
+                (previous, followsGap) = ((position, next), header.baseOffset > next.value)
                 (position, next) = (position + Int64(header.sizeInBytes), Offset(header.nextOffset))
             }
         }

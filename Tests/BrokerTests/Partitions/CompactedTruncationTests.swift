@@ -30,8 +30,8 @@ struct CompactedTruncationTests {
         return partition
     }
 
-    /// Either log may lack records that only lost ones superseded, also if the leader's is as long or longer.
-    @Test(arguments: [4, 5, 9] as [Offset])
+    /// Either log may lack records that only lost ones superseded, also if the leader's is longer.
+    @Test(arguments: [4, 9] as [Offset])
     func `a compacted follower is copied again after an unclean election`(leaderEnd: Offset) throws {
         let partition = try follower(isUnclean: true)
         #expect(try #require(partition.place).fetchOffset > leaderEnd)
@@ -39,6 +39,13 @@ struct CompactedTruncationTests {
             .cut(to: leaderEnd, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
         #expect(adjusted?.truncation?.offsets == (leaderEnd == 4 ? 4..<5 : nil))
         #expect(partition.logEnd == 0 && partition.place?.fetchOffset == 0)
+    }
+
+    /// As after each restart while the partition gets no records.
+    @Test func `it keeps a log that ends where the leader's does`() throws {
+        let partition = try follower(isUnclean: true)
+        _ = try partition.adjust(.cut(to: 5, epoch: 0), epoch: 1, keepsCommitted: true, now: 0)
+        #expect(partition.reader?.startOffset == 0 && partition.place?.fetchOffset == 5)
     }
 
     @Test(arguments: [false, true])

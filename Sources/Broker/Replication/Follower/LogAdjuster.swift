@@ -52,7 +52,7 @@ struct LogAdjuster {
                     ("removed.below.offset", "\(source.mark.offset)"),
                 ])
         }
-        if case .cut = work.adjustment, let before = work.before, before.fetchOffset != before.end {
+        if adjusted.isCopiedAfterElection {
             loop.counters.replicasRecopied += 1
             loop.turn.log(
                 .warning, "A compacted replica is older than an unclean election; copying its log again.",
