@@ -99,7 +99,7 @@ package struct BrokerStart: Sendable {
                             disk: disk, directoryID: directory.identity.directoryID, journal: journal,
                             savedTails: directory.checkpoints.savedTails, tailBudget: tailBudget,
                             closedLogs: ClosedLogTable(disk: disk, checkpoints: directory.checkpoints),
-                            space: directory.checkpoints.space),
+                            space: directory.checkpoints.space, isOnlyDirectory: disks.count == 1),
                         directory: directory, failure: nil, isMetadataOnly: isMetadataOnly))
             } catch {
                 if let error = fatal(error) { throw error }

@@ -23,6 +23,8 @@ package final class BrokerDisk: Sendable {
     package let savedTails: SavedTails?
     /// Nil if the directory could not be opened.
     package let closedLogs: ClosedLogTable?
+    /// The broker has no other directory, not even for its metadata log. When this one hangs, a loop has no other work.
+    package let isOnlyDirectory: Bool
     package let preallocations: Preallocations
     package let unopenable = UnopenableLogs()
     package let journalSyncs = JournalSyncTimes()
@@ -41,8 +43,9 @@ package final class BrokerDisk: Sendable {
 
     package init(
         disk: any Disk, directoryID: UUID128, journal: Journal? = nil, savedTails: SavedTails? = nil, tailBudget: TailBudget? = nil,
-        closedLogs: ClosedLogTable? = nil, space: ReservedSpace? = nil
+        closedLogs: ClosedLogTable? = nil, space: ReservedSpace? = nil, isOnlyDirectory: Bool = false
     ) {
+        self.isOnlyDirectory = isOnlyDirectory
         preallocations = Preallocations(space)
         self.closedLogs = closedLogs
         tails = UnwrittenTails(budget: tailBudget ?? TailBudget(bytesMax: 0))

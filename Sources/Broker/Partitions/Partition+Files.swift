@@ -89,6 +89,23 @@ extension Partition {
         return attempt()
     }
 
+    /// Runs an append on an event loop. It may do file I/O only on the broker's only directory, and only for a log in use,
+    /// whose pages are cached. That saves a copy and two thread switches.
+    /// - Returns: nil, with nothing changed, if another thread must do it.
+    func runOnLoop(_ append: (inout Files, _ mayWait: Bool) -> Appended?) -> Appended? {
+        guard disk.isOnlyDirectory, reader?.isClosed == false else { return files.withLockIfAvailable { append(&$0, false) } ?? nil }
+        return LoopGuard.run(isOnLoop: false) {
+            files.withLock { files in
+                guard let log = files.log, !log.isIdle else { return append(&files, false) }
+                let (end, reservation) = (log.endOffset, log.hasPreallocation)
+                let appended = append(&files, true)
+                if !reservation, log.hasPreallocation { disk.preallocations.add(self) }
+                // The other thread first gives back the preallocated blocks.
+                return appended?.failure?.diskError?.reason == .noSpace && log.endOffset == end ? nil : appended
+            }
+        }
+    }
+
     // MARK: - Produce
 
     package struct Appended: Sendable {
@@ -144,9 +161,9 @@ extension Partition {
     }
 
     /// The same for an event loop.
-    /// - Returns: nil, with nothing changed, if the append needs file I/O or the lock is taken.
-    package func appendInMemory(_ items: inout [AppendItem], in expected: LeaderEpoch?, awaits: Bool, loop: LoopID, now: Timestamp) -> Appended? {
-        files.withLockIfAvailable { append(&items, in: expected, awaits: awaits, loop: loop, now: now, &$0, mayWait: false) } ?? nil
+    /// - Returns: nil, with nothing changed, if another thread must do it.
+    package func appendOnLoop(_ items: inout [AppendItem], in expected: LeaderEpoch?, awaits: Bool, loop: LoopID, now: Timestamp) -> Appended? {
+        runOnLoop { append(&items, in: expected, awaits: awaits, loop: loop, now: now, &$0, mayWait: $1) }
     }
 
     private func append(
@@ -291,9 +308,10 @@ extension Partition {
     }
 
     /// The same for an event loop.
-    /// - Returns: nil, with nothing changed, if it needs file I/O or the lock is taken.
-    package func syncCompletedInMemory(_ sync: LogSync, loop: LoopID) -> Synced? {
-        files.withLockIfAvailable { files in
+    /// - Returns: nil, with nothing changed, if another thread must do it.
+    package func syncCompletedOnLoop(_ sync: LogSync, loop: LoopID) -> Synced? {
+        if disk.isOnlyDirectory { return LoopGuard.run(isOnLoop: false) { syncCompleted(sync, loop: loop) } }
+        return files.withLockIfAvailable { files in
             files.beginsSyncInMemory && files.log?.completesSyncInMemory != false ? complete(sync, &files, nextIn: loop) : nil
         } ?? nil
     }

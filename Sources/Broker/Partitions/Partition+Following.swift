@@ -77,9 +77,11 @@ extension Partition {
     }
 
     /// The same for an event loop.
-    /// - Returns: nil, with nothing changed, if the append needs file I/O or the lock is taken.
-    package func appendInMemory(fetched records: UnsafeRawBufferPointer, epoch: LeaderEpoch, highWatermark: Offset, loop: LoopID, now: Timestamp) -> Appended? {
-        files.withLockIfAvailable { append(fetched: records, epoch, highWatermark, catchesUp: false, loop, now, &$0, mayWait: false) } ?? nil
+    /// - Returns: nil, with nothing changed, if another thread must do it.
+    package func appendOnLoop(
+        fetched records: UnsafeRawBufferPointer, epoch: LeaderEpoch, highWatermark: Offset, catchesUp: Bool, loop: LoopID, now: Timestamp
+    ) -> Appended? {
+        runOnLoop { append(fetched: records, epoch, highWatermark, catchesUp: catchesUp, loop, now, &$0, mayWait: $1) }
     }
 
     private func append(

@@ -67,7 +67,7 @@ final class AppendQueues {
             let awaits = items.contains { !$0.skipsCommit }
             if items.isEmpty {
                 for entry in queue.writing { finish(entry, Partition.Appended(), on: partition) }
-            } else if let appended = partition.appendInMemory(
+            } else if let appended = partition.appendOnLoop(
                 &items, in: epoch, awaits: awaits, loop: id, now: now)
             {
                 finishWrite(of: queue, batches, items, appended, isLate: false)

@@ -22,7 +22,7 @@ extension PartitionObserver {
 /// A data loop's only way to write to a partition: it appends, starts the fsync, reports disk failures, waits
 /// for the commit and wakes the readers on all loops.
 ///
-/// The loop itself only appends to memory. Whatever needs file I/O goes through the `DiskQueue` of its directory.
+/// What could make the loop wait for a disk while it has other work goes through the `DiskQueue` of its directory.
 ///
 /// Wake-ups are deferred to the end of the host's call. No waiter runs inside an append, and a follower gets
 /// everything from one call in one response.
@@ -79,10 +79,12 @@ package final class PartitionWriter {
     /// Appends batches to a partition that this broker leads, without copying them first. Unless the result has a
     /// failure, each item holds its own outcome.
     /// - Returns: nil if they would have to wait, and need a `QueuedAppend`.
-    package func appendInMemory(_ items: inout [AppendItem], to partition: Partition) -> Partition.Appended? {
+    package func appendOnLoop(_ items: inout [AppendItem], to partition: Partition, awaitsCommit: Bool)
+        -> Partition.Appended?
+    {
         guard !appends.contains(partition),
-            let appended = partition.appendInMemory(
-                &items, in: nil, awaits: true, loop: loop.id, now: loop.turn.now.timestamp)
+            let appended = partition.appendOnLoop(
+                &items, in: nil, awaits: awaitsCommit, loop: loop.id, now: loop.turn.now.timestamp)
         else { return nil }
         complete(appended, on: partition, byteCount: items.reduce(0) { $0 + $1.bytes.count }, isLate: false)
         return appended
@@ -254,7 +256,7 @@ package final class PartitionWriter {
         case .journalGrowth(let disk, let write): journals.grew(disk, by: write, outcome.error)
         case .partition(let partition, let sync):
             if let error = outcome.error { return loop.diskFailed(partition.disk, error) }
-            if let synced = partition.syncCompletedInMemory(sync, loop: loop.id) {
+            if let synced = partition.syncCompletedOnLoop(sync, loop: loop.id) {
                 return complete(synced, on: partition)
             }
             queue(of: partition.disk).add(for: partition, isUrgent: true) { [id = loop.id] in

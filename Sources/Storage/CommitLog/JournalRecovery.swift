@@ -104,11 +104,8 @@ package struct JournalRecovery {
         // The read also starts the kernel's readahead. Without it, each partial page would be read singly for its write.
         let wasPresent = try? isPresent(bytes, in: file, at: entry.position)
         if wasPresent == true, Canary.trustsPageCache.isChosen { return }
-        do { try disk.write([bytes], to: file, at: entry.position) } catch {
-            // A partial page cannot be written over a bad sector. Opening this log meets the read error again.
-            guard wasPresent == nil, case .io = error.reason else { throw error }
-            return try onLoss("\(LogPaths.file(entry.partition.description, entry.segment, ".log")) cannot be read or written")
-        }
+        // A failure must fail the replay: the journal may have the only copy, and is discarded after it.
+        try disk.write([bytes], to: file, at: entry.position)
         if wasPresent != true { report.bytesRestored += Int64(bytes.count) }
     }
 

@@ -68,6 +68,21 @@ extension LogDirectory {
         }
     }
 
+    /// Renames a corrupt replica's directory like a saved tail, which stays for `log.truncated.retention.ms`.
+    /// - Returns: as `markDeleted`, if the disk has no space to keep it; otherwise nil.
+    package func saveCorrupt(_ partition: TopicPartition, topicID: TopicID, now: Timestamp) throws(DiskError) -> String? {
+        var savedAt = now.milliseconds
+        while disk.exists(SavedTails.name(partition, from: 0, savedAt: savedAt)) { savedAt += 1 }
+        let name = SavedTails.name(partition, from: 0, savedAt: savedAt)
+        do { try disk.rename("\(partition)", to: name) } catch {
+            guard error.isResourceShortage else { throw error }
+            return try markDeleted(partition, topicID: topicID)
+        }
+        try disk.sync(.directory(""))
+        checkpoints.savedTails.add(name, .unknown)
+        return nil
+    }
+
     /// Sets a directory aside that belongs to no topic known to the cluster. It is never deleted by us: what the
     /// metadata lacks may still be someone's data.
     package func markStray(_ partition: TopicPartition, topicID: TopicID) throws(DiskError) {

@@ -135,7 +135,7 @@ package final class LogDirectory: Sendable {
             let wasClean = disk.exists(cleanMarker)
             // `syncfs`, which only directories with many logs use, would report the failure that stopped the last process.
             if !wasClean, entries.count(where: \.isDirectory) > 32 { disk.discardWriteErrors(of: nil) }
-            try checkpoints.space.releaseReserveIfFull()
+            try checkpoints.space.releaseReserveIfFull(atStart: true)
             if wasClean {
                 // Gone for good before the first write, or a later crash would pass for a clean stop.
                 try disk.remove(cleanMarker)

@@ -15,11 +15,15 @@ package struct OfflineTruncation {
         package let reason: String
         /// The valid batches after the corruption.
         package let validBatchCount: Int
+        /// The first offsets of the transactions that are open there, whose markers may be among the removed bytes.
+        package let openTransactions: [Offset]
         fileprivate let parts: [SavedTailWriter.Part]
     }
 
     package private(set) var segmentCount: Int = 0
     package private(set) var corruptSegments: [CorruptSegment] = []
+    /// By producer id.
+    private var openTransactions: [Int64: Offset] = [:]
     private let disk: any Disk
     private let partition: TopicPartition
     private let now: Timestamp
@@ -35,7 +39,7 @@ package struct OfflineTruncation {
         }
     }
 
-    private func verify(_ segment: Segment) throws(DiskError) -> CorruptSegment? {
+    private mutating func verify(_ segment: Segment) throws(DiskError) -> CorruptSegment? {
         var scanner = BatchScanner(disk: disk, file: segment.file, end: segment.size, chunk: 1 << 20)
         var (position, next) = (Int64(0), segment.baseOffset)
         var followsGap = false
@@ -50,6 +54,10 @@ package struct OfflineTruncation {
                     let isRaised = header.baseOffset < next.value && header.baseOffset > previous.offset.value
                     let (start, offset) = isRaised && followsGap ? previous : (position, next)
                     return try describe(segment, from: start, offset, "a base offset is out of order")
+                }
+                if header.isTransactional {
+                    let start = openTransactions[header.producerID] ?? Offset(header.baseOffset)
+                    openTransactions[header.producerID] = header.isControl ? nil : start
                 }
                 (previous, followsGap) = ((position, next), header.baseOffset > next.value)
                 (position, next) = (position + Int64(header.sizeInBytes), Offset(header.nextOffset))
@@ -82,7 +90,7 @@ package struct OfflineTruncation {
         addInvalidBytes(upTo: segment.size)
         return CorruptSegment(
             path: segment.path, removedBytes: start..<segment.size, offset: offset, reason: reason,
-            validBatchCount: valid.count, parts: parts)
+            validBatchCount: valid.count, openTransactions: openTransactions.values.sorted(), parts: parts)
     }
 
     /// - Returns: the directory with the removed bytes. It is reported until it is resolved, if it has valid batches.

@@ -23,6 +23,8 @@ package final class ReservedSpace: Sendable {
 
     /// An empty file, with the reserve preallocated after its end.
     package static let fileName: String = ".reserved-space"
+    /// Kept for a start: another program can take at once what a running broker releases.
+    private static let startFileName: String = ".reserved-space-start"
     /// A grant takes this part of what is left, so that the first partitions leave some for the others.
     private static let shareDivisor: Int64 = 64
     private static let shareBytesMin: Int64 = 32 << 10
@@ -59,23 +61,29 @@ package final class ReservedSpace: Sendable {
     package func restoreReserve(_ space: DiskSpace) throws(DiskError) {
         let byteCount = Self.reserveBytes(of: space)
         guard !hasReserve.load(ordering: .relaxed), space.available > 4 * byteCount else { return }
-        let file = try disk.open(Self.fileName, .create)
-        defer { disk.close(file) }
-        hasReserve.store(disk.reserve(file, upTo: byteCount), ordering: .relaxed)
+        var isReserved = true
+        for (name, size) in [(Self.fileName, byteCount), (Self.startFileName, byteCount / 4)] {
+            let file = try disk.open(name, .create)
+            defer { disk.close(file) }
+            isReserved = disk.reserve(file, upTo: size) && isReserved
+        }
+        hasReserve.store(isReserved, ordering: .relaxed)
     }
 
     /// Blocks.
-    func releaseReserve() throws(DiskError) {
-        guard disk.exists(Self.fileName) else { return }
-        let file = try disk.open(Self.fileName, .existing)
+    func releaseReserve(_ name: String = fileName) throws(DiskError) {
+        guard disk.exists(name) else { return }
+        let file = try disk.open(name, .existing)
         defer { disk.close(file) }
         try disk.truncate(file, to: 0)
         hasReserve.store(false, ordering: .relaxed)
     }
 
     /// For what must precede a deletion: a start, or the metadata record that asks for it. Blocks.
-    package func releaseReserveIfFull() throws(DiskError) {
+    package func releaseReserveIfFull(atStart: Bool = false) throws(DiskError) {
         let space = try disk.space()
-        if space.available < Self.reserveBytes(of: space) / 4 { try releaseReserve() }
+        guard space.available < Self.reserveBytes(of: space) / 4 else { return }
+        try releaseReserve()
+        if atStart { try releaseReserve(Self.startFileName) }
     }
 }

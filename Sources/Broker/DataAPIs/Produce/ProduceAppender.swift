@@ -56,10 +56,10 @@ final class ProduceAppender {
                     staging.pendings[place.pending], place.result)
             }
         }
-        let inMemory =
-            staging.groups[index].awaits
-            ? writer.appendInMemory(&staging.groups[index].items, to: partition) : nil
-        guard let appended = inMemory ?? refusalToQueue(for: partition) else {
+        let awaitsCommit = staging.groups[index].awaits
+        let direct = writer.appendOnLoop(
+            &staging.groups[index].items, to: partition, awaitsCommit: awaitsCommit)
+        guard let appended = direct ?? refusalToQueue(for: partition) else {
             let batches = zip(staging.groups[index].items, places).map {
                 WaitingBatch($0, staging.pendings[$1.pending], $1.result)
             }

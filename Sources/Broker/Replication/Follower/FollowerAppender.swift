@@ -5,10 +5,9 @@ import Records
 import Requests
 import Vocabulary
 
-/// Appends the records that one loop has fetched: in memory if it can, and otherwise through the disk's queue.
+/// Appends the records that one loop has fetched: itself if it may, and otherwise through the disk's queue.
 /// A replica's stream continues meanwhile, so it tracks where the log will end.
 final class FollowerAppender {
-
     private struct Backlog {
         var end: Offset
         var highWatermark: Offset
@@ -40,12 +39,14 @@ final class FollowerAppender {
     }
 
     /// - Returns: nil if the records need `enqueue`.
-    func appendInMemory(
-        _ records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch, highWatermark: Offset
+    func appendOnLoop(
+        _ records: UnsafeRawBufferPointer, to partition: Partition, epoch: LeaderEpoch, highWatermark: Offset,
+        isCatchingUp: Bool
     ) -> Partition.Appended? {
         guard queuedEnd(of: partition) == nil,
-            let appended = partition.appendInMemory(
-                fetched: records, epoch: epoch, highWatermark: highWatermark, loop: loop.id,
+            let appended = partition.appendOnLoop(
+                fetched: records, epoch: epoch, highWatermark: highWatermark, catchesUp: isCatchingUp,
+                loop: loop.id,
                 now: loop.turn.now.timestamp)
         else { return nil }
         writer.complete(appended, on: partition, byteCount: records.count, isLate: false)

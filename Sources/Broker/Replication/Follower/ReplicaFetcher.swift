@@ -300,9 +300,9 @@ package final class ReplicaFetcher: PartitionObserver {
     ) -> Bool {
         let (partition, epoch) = (replica.partition, replica.leaderEpoch)
         loop.counters.copiedBytes += UInt64(records.count)
-        if !session.catchesUp,
-            let appended = appender.appendInMemory(
-                records, to: partition, epoch: epoch, highWatermark: highWatermark)
+        if let appended = appender.appendOnLoop(
+            records, to: partition, epoch: epoch, highWatermark: highWatermark,
+            isCatchingUp: session.catchesUp)
         {
             guard record(appended, of: replica, session) else { return false }
         } else if case let queue = writer.queue(of: partition.disk), queue.isFull {

@@ -5,7 +5,7 @@ import Partitions
 import Ports
 import Vocabulary
 
-/// Compacts this broker's logs in the work pool, one at a time.
+/// Compacts this broker's logs in the work pool, one at a time in each log directory.
 final class LogCleaner {
     private static let blockedWarningsMax: Int = 20
     private static let clockDoubtMaxMs: Int64 = 60_000
@@ -15,7 +15,9 @@ final class LogCleaner {
     private let disks: DiskMonitor
     private let mover: LogMover
     private let scrubber: LogScrubber
-    private var schedule: CleanerSchedule = CleanerSchedule()
+    /// By log directory.
+    private var schedules: [CleanerSchedule]
+    private var runningCount: Int = 0
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, disks: DiskMonitor, mover: LogMover,
@@ -26,19 +28,25 @@ final class LogCleaner {
         self.disks = disks
         self.mover = mover
         self.scrubber = scrubber
+        schedules = loop.directories.map { _ in CleanerSchedule() }
     }
 
-    var blockedCount: Int { schedule.blockedCount }
+    var blockedCount: Int { schedules.reduce(0) { $0 + $1.blockedCount } }
 
-    func logOpened(_ partition: Partition) { schedule.opened(partition) }
-    func configChanged() { schedule.endPause(at: loop.now) }
+    func logOpened(_ partition: Partition) {
+        if let index = loop.directories.index(of: partition.disk) { schedules[index].opened(partition) }
+    }
 
-    func startIfDue() {
+    func configChanged() { for index in schedules.indices { schedules[index].endPause(at: loop.now) } }
+
+    func startIfDue() { for index in schedules.indices { startIfDue(in: index) } }
+
+    private func startIfDue(in index: Int) {
         // Compaction both sets and applies delete horizons, so neither end of an uncertain time is safe.
         let now = loop.turn.now
         if now.timestamp.milliseconds - now.expiryTime.milliseconds > Self.clockDoubtMaxMs { return }
         let cleaning: LogCleaning
-        switch schedule.nextTask(at: loop.now) {
+        switch schedules[index].nextTask(at: loop.now) {
         case nil: return
         case .resume(let paused):
             paused.settings = settings
@@ -46,45 +54,51 @@ final class LogCleaner {
         case .compact(let candidate):
             cleaning = LogCleaning(compacting: candidate, settings, now: loop.turn.now)
         case .survey:
-            let candidates = candidates()
-            if candidates.isEmpty { return schedule.skipSurvey() }
+            let candidates = candidates(in: index)
+            if candidates.isEmpty { return schedules[index].skipSurvey() }
             cleaning = LogCleaning(surveying: candidates, settings, now: loop.turn.now)
         }
-        loop.work.run(cleaning) { [unowned self] in finish(cleaning) }
+        runningCount += 1
+        loop.work.run(cleaning, in: .maintenance(loop.directories[index].disk)) { [unowned self] in
+            runningCount -= 1
+            finish(cleaning, in: index)
+        }
     }
 
+    /// A task gets its share of the memory and the rate, beside those that run already.
     @_optimize(none)
     private var settings: LogCleaning.Settings {
         let configs = loop.configs
         return LogCleaning.Settings(
             isEnabled: configs.isOn(ofBroker: "log.cleaner.enable"),
             bytesMax: Int(
-                clamping: configs.integer(ofBroker: "log.cleaner.dedupe.buffer.size", else: 128 << 20)),
+                clamping: configs.integer(ofBroker: "log.cleaner.dedupe.buffer.size", else: 128 << 20))
+                / (runningCount + 1),
             bytesPerSecond: configs.text(ofBroker: "log.cleaner.io.max.bytes.per.second").flatMap {
-                Double($0)
+                Double($0).map { $0 / Double(runningCount + 1) }
             } ?? .infinity,
             absenceMaxMs: configs.integer(ofBroker: "log.cleaner.replica.absence.max.ms", else: 604_800_000),
             fencedBrokers: Set(loop.image.brokersByID.filter(\.isFenced).map(\.id)),
             storesRemovals: loop.image.metadataVersion >= .coordinatedCompaction)
     }
 
-    private func candidates() -> [LogCleaning.Candidate] {
+    private func candidates(in index: Int) -> [LogCleaning.Candidate] {
         let compacted = topics.all.values.filter { $0.config.log.cleanupCompact }.sorted { $0.id < $1.id }
             .flatMap { $0.partitions.compactMap { $0 } }
-        return (compacted + schedule.onceCompacted(besides: compacted)).compactMap { partition in
+        return (compacted + schedules[index].onceCompacted(besides: compacted)).compactMap { partition in
             // Compaction would restart a move to another log directory.
-            guard partition.offlineReason == nil, !schedule.isQuarantined(partition.key),
+            guard partition.offlineReason == nil, !schedules[index].isQuarantined(partition.key),
                 !mover.isMoving(partition),
-                let index = loop.directories.index(of: partition.disk)
+                partition.disk === loop.directories[index].disk
             else { return nil }
             return loop.directories[index].checkpoints.map { (partition, $0) }
         }
     }
 
     @_optimize(none)
-    private func finish(_ cleaning: LogCleaning) {
-        if cleaning.pauseMs > 0 { return schedule.pause(cleaning, at: loop.now) }
-        for partition in cleaning.blocked.filter({ !schedule.wasBlocked($0.key) && $0.isLed }).prefix(
+    private func finish(_ cleaning: LogCleaning, in index: Int) {
+        if cleaning.pauseMs > 0 { return schedules[index].pause(cleaning, at: loop.now) }
+        for partition in cleaning.blocked.filter({ !schedules[index].wasBlocked($0.key) && $0.isLed }).prefix(
             Self.blockedWarningsMax)
         {
             guard let state = loop.image.partition(partition.topicID, partition.id.partition) else {
@@ -97,20 +111,20 @@ final class LogCleaner {
                 partition.id.logFields + [("replicas", awaited)])
         }
         let backoffMs = loop.configs.integer(ofBroker: "log.cleaner.backoff.ms", else: 15_000)
-        schedule.ended(cleaning, backoffMs: backoffMs, at: loop.now)
+        schedules[index].ended(cleaning, backoffMs: backoffMs, at: loop.now)
         for sync in cleaning.syncs { loop.turn.emit(.sync(sync)) }
         if let (partition, error) = cleaning.failure {
-            if error != .stale { failed(partition, error, backoffMs: backoffMs) }
+            if error != .stale { failed(partition, error, in: index, backoffMs: backoffMs) }
         } else if let (partition, before, after) = cleaning.outcome {
             loop.log(
                 .info, "Compacted a log.",
                 partition.id.logFields + [("bytes.before", "\(before)"), ("bytes.after", "\(after)")])
         }
-        if schedule.hasQueue { startIfDue() }
+        if schedules[index].hasQueue { startIfDue(in: index) }
     }
 
-    private func failed(_ partition: Partition, _ error: LogError, backoffMs: Int64) {
-        schedule.quarantine(partition.key, after: error, backoffMs: backoffMs, at: loop.now)
+    private func failed(_ partition: Partition, _ error: LogError, in index: Int, backoffMs: Int64) {
+        schedules[index].quarantine(partition.key, after: error, backoffMs: backoffMs, at: loop.now)
         if case .corrupted(_, let offset, _, _) = error { scrubber.suspect(partition, from: offset) }
         loop.log(.warning, "A log could not be compacted.", partition.id.logFields + [("reason", "\(error)")])
         if case .disk(let error) = error, error.concernsWholeDisk { disks.failed(partition.disk, error) }

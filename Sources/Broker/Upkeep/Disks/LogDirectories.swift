@@ -34,6 +34,8 @@ final class LogDirectories: RandomAccessCollection {
         var space: DiskSpace?
         /// Gets no new replicas (KIP-1066).
         fileprivate(set) var isCordoned = false
+        /// It started empty while sole replicas were missing. It gets new replicas only if no other can.
+        var mayBeUnmounted = false
         var pace = DiskPace()
 
         var isOffline: Bool { disk.standing == .offline }
@@ -91,8 +93,9 @@ final class LogDirectories: RandomAccessCollection {
             entries.indices.filter { !entries[$0].isMetadataOnly && isAllowed(entries[$0]) }.min { entries[$0].partitionCount < entries[$1].partitionCount }
         }
         let hasRoom = { (entry: Entry) in entry.disk.standing == .open || entry.disk.standing == .throttled }
-        if let index = best({ hasRoom($0) && !$0.isCordoned && !$0.pace.isSlow && !isStalled($0.disk) }) { return index }
-        return best { hasRoom($0) && !$0.isCordoned } ?? best(hasRoom) ?? best { !$0.isOffline }
+        let isOpen = { (entry: Entry) in hasRoom(entry) && !entry.isCordoned && !entry.mayBeUnmounted }
+        if let index = best({ isOpen($0) && !$0.pace.isSlow && !isStalled($0.disk) }) { return index }
+        return best(isOpen) ?? best { hasRoom($0) && !$0.isCordoned } ?? best(hasRoom) ?? best { !$0.isOffline }
     }
 }
 

@@ -20,6 +20,7 @@ struct UnsoundReplica: Equatable {
 /// until these have caught up.
 final class LostReplicas {
     private static let warningsMax: Int = 20
+    private static let followerTurnMs: Int64 = 2000
 
     private let loop: ControlEnvironment
     private let topics: HostedTopics
@@ -125,6 +126,11 @@ final class LostReplicas {
             }
             logSoleReplicas(in: directory)
         }
+        // It may be the mount point of their volume, which would hide whatever is created there now.
+        for index in loop.directories.indices where !withoutDirectory.isEmpty {
+            guard let directory = loop.directories[index].directory else { continue }
+            loop.directories[index].mayBeUnmounted = directory.isNew || directory.rollback(from: image) != nil
+        }
         // Other replicas may already lead them.
         for key in corrupt.sorted() { topics.markChanged(key.topic, partition: key.partition) }
     }
@@ -184,14 +190,32 @@ final class LostReplicas {
         provisioner.createLog(key.partition, of: topic, in: index)
     }
 
-    /// Gives up a corrupt replica if another one is in sync. The scrubber cannot repair a compacted log, whose
+    /// Gives up a corrupt replica, whose records the others have. The scrubber cannot repair a compacted log, whose
     /// batches differ between replicas.
+    ///
+    /// All replicas can fail at once, and each would count on the others. So the leader goes first, and each follower
+    /// waits for its turn, in which nothing may have changed.
     func replaceCorrupt(_ partition: Partition) {
+        guard let state = loop.image.partitions[partition.key], isReplaceable(partition, state) else {
+            return
+        }
+        if state.leader == loop.nodeID { return giveUp(partition) }
+        let turn = Int64(1 + (state.replicas.firstIndex(of: loop.nodeID) ?? 0))
+        loop.after(ms: turn * Self.followerTurnMs) { [unowned self] in
+            guard loop.image.partitions[partition.key]?.partitionEpoch == state.partitionEpoch,
+                loop.broker.health.hasCurrentMetadata(at: loop.now), isReplaceable(partition, state)
+            else { return }
+            giveUp(partition)
+        }
+    }
+
+    private func isReplaceable(_ partition: Partition, _ state: PartitionState) -> Bool {
         guard loop.upkeep.partition(partition.key) === partition, partition.offlineReason == nil,
-            !mover.isMoving(partition), let state = loop.image.partitions[partition.key],
-            state.leader != .none, state.isr.contains(where: { $0 != loop.nodeID })
-        else { return }
-        giveUp(partition)
+            !mover.isMoving(partition), state.leader != .none
+        else { return false }
+        if state.leader == loop.nodeID { return partition.isLed && state.isr.count > 1 }
+        if state.isr.contains(loop.nodeID) { return state.isr.count == state.replicas.count }
+        return !state.eligibleLeaders.contains(loop.nodeID)
     }
 
     /// Treats a closed log that fails to open as a start would.

@@ -15,6 +15,8 @@ struct DirectoryOrder: Sendable {
         /// Rename the directory of a partition that was deleted, or has moved away and may return. It is removed later: what is being sent from
         /// its files may end in peace.
         case retire(delayMs: Int64, mayReturn: Bool)
+        /// The same for a corrupt replica, which is kept like a saved tail: the other replicas may be corrupt elsewhere.
+        case saveCorrupt
         /// Remove what there is of a copy that is not wanted any more.
         case discard(LogMove)
     }
@@ -47,6 +49,10 @@ struct DirectoryOrder: Sendable {
                 directory.checkpoints.forget(partition, topicID, mayReturn: mayReturn)
                 guard directory.disk.exists(partition.description) else { return .retired(nil) }
                 do { return .retired(try directory.markDeleted(partition, topicID: topicID)) } catch { throw .disk(error) }
+            case .saveCorrupt:
+                directory.checkpoints.forget(partition, topicID, mayReturn: true)
+                guard directory.disk.exists(partition.description) else { return .retired(nil) }
+                do { return .retired(try directory.saveCorrupt(partition, topicID: topicID, now: now)) } catch { throw .disk(error) }
             case .discard(let move):
                 move.abandon()
                 // Another topic of its name may have been made there since.

@@ -10,6 +10,7 @@ package import Vocabulary
 package final class LogMover {
     /// How long a move waits for the last commits. A follower that is down must not keep the partition closed.
     private static let closingMaxMs: Int64 = 1000
+    private static let offlineMaxMs: Int64 = 3000
     private static let shortageRetryMs: Int64 = 1000
 
     private let loop: ControlEnvironment
@@ -239,6 +240,24 @@ package final class LogMover {
         leaderChanges.followedLeaderChanged(of: partition)
         move.finish(released)
         run(move)
+        loop.after(ms: Self.offlineMaxMs) { [unowned self] in if move === current { leaveISR(move) } }
+    }
+
+    /// A disk hangs in the move's last step, in which the replica is offline. The end of the move reports it again.
+    private func leaveISR(_ move: LogMove) {
+        let partition = move.partition
+        guard let state = loop.image.partitions[partition.key], state.isr.contains(loop.nodeID),
+            state.isr.count > 1
+        else { return }
+        loop.log(
+            .warning, "A replica's move to another log directory hangs; the other replicas take over.",
+            partition.id.logFields + [("log.dir", move.disk.disk.name)])
+        controller.assign([DirectoryAssignment(partition: partition.key, directory: ReplicaDirectory.lost)])
+        afterReplacement { [unowned self] in
+            if let new = loop.upkeep.partition(partition.key) {
+                controller.assign([DirectoryAssignment(new)])
+            }
+        }
     }
 
     @_optimize(none)

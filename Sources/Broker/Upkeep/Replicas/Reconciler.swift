@@ -220,8 +220,7 @@ final class Reconciler {
             !loop.directories[directory].isOffline
         else { return }
         loop.log(.warning, "Re-creating a corrupt replica from its leader.", partition.id.logFields)
-        provisioner.enqueue(
-            .retire(delayMs: 0, mayReturn: true), partition.id.partition, of: topic, in: directory)
+        provisioner.enqueue(.saveCorrupt, partition.id.partition, of: topic, in: directory)
         provisioner.createLog(partition.id.partition, of: topic, in: directory)
         controller.assign([DirectoryAssignment(partition)])
     }

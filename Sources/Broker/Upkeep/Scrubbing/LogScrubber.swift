@@ -107,19 +107,12 @@ final class LogScrubber {
         if let (disk, error) = scrub.failure { disks.failed(disk, error) }
         for (partition, readError) in scrub.needingCopy where partition.offlineReason == nil {
             losses.replaceCorrupt(partition)
-            let isReplaced = partition.offlineReason != nil
-            if let readError {
-                let message =
-                    isReplaced
-                    ? "A log cannot be read; it is copied again from another replica."
-                    : "A log cannot be read; check the disk."
-                loop.log(.error, message, partition.id.logFields + [("reason", "\(readError)")])
-            } else if isReplaced {
-                loop.log(
-                    .error,
-                    "A compacted log is corrupt; it is copied again from another replica.",
-                    partition.id.logFields)
-            }
+            loop.log(
+                .error,
+                readError == nil
+                    ? "A compacted log is corrupt; it is copied again if other replicas are in sync."
+                    : "A log cannot be read; check the disk. It is copied again if other replicas are in sync.",
+                partition.id.logFields + (readError.map { [("reason", "\($0)")] } ?? []))
         }
         isRunning = false
         guard scrub.phase == .done else { return paused = scrub }

@@ -24,19 +24,22 @@ struct LogTruncate: ParsableCommand {
 
     @Argument(help: ArgumentHelp("A partition's directory.", valueName: "directory")) var path: String
     @Flag(help: "Show what would be removed, and change nothing.") var dryRun: Bool = false
-    @Flag(help: "Truncate even if valid batches follow the corruption.") var force: Bool = false
+    @Flag(help: "Truncate even if valid batches follow the corruption, or a transaction is open there.")
+    var force: Bool = false
 
     func run() throws {
         let (root, partition) = try locate()
         do {
             let disk: any Disk = dryRun ? ReadOnlyDisk(root) : try lock(root)
-            try apply(OfflineTruncation(partition, on: disk, now: SystemClock.timestamp()), in: root)
+            try apply(
+                OfflineTruncation(partition, on: disk, now: SystemClock.timestamp()), of: partition, in: root)
         } catch let error as DiskError {
             throw Failure.failed("cannot truncate \(path): \(error)")
         }
     }
 
-    private func apply(_ truncation: OfflineTruncation, in root: String) throws {
+    private func apply(_ truncation: OfflineTruncation, of partition: TopicPartition, in root: String) throws
+    {
         guard truncation.segmentCount > 0 else { throw Failure.failed("\(path) has no segments") }
         let corrupt = truncation.corruptSegments
         if corrupt.isEmpty { return print("no corruption in \(count(truncation.segmentCount, "segment"))") }
@@ -46,11 +49,27 @@ struct LogTruncate: ParsableCommand {
                     + "\(segment.offset); \(count(segment.removedBytes.count, "byte")) to remove, "
                     + "valid batches among them: \(segment.validBatchCount)")
         }
+        let open = Set(corrupt.flatMap(\.openTransactions)).sorted()
+        for start in open {
+            print(
+                "the transaction that starts at offset \(start) may lose its marker, and would then end with its producer's next one. "
+                    + "Before that producer runs again, use 'needletail transaction abort --topic \(partition.topic) "
+                    + "--partition \(partition.partition) --start-offset \(start)'")
+        }
+        if access(root + "/journal.properties", F_OK) == 0 {
+            print(
+                "the broker runs or has crashed, and its next start restores records from its journal. "
+                    + "Let it start and stop cleanly first, or a replay may duplicate records")
+        }
         if dryRun { return print("dry run: nothing was changed") }
         guard force || corrupt.allSatisfy({ $0.validBatchCount == 0 }) else {
             throw Failure.failed(
                 "valid batches follow the corruption, so nothing was changed; pass --force to remove them too"
             )
+        }
+        guard force || open.isEmpty else {
+            throw Failure.failed(
+                "a transaction is open at the corruption, so nothing was changed; pass --force")
         }
         for segment in corrupt {
             print("truncated \(segment.path); saved the bytes in \(root)/\(try truncation.truncate(segment))")
