@@ -47,7 +47,6 @@ int fdatasync(int fd) { FIND_REAL(fdatasync); stall(); return real(fd); }
     FIND_REAL(name); while (fault->writes_hang) poll(NULL, 0, 20); return real(fd, data, count, at); }
 HANGING_WRITE(pwrite)
 HANGING_WRITE(pwritev)
-// The only one that an event loop calls.
 HANGING_WRITE(sendfile)
 
 int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *argument) {

@@ -224,6 +224,8 @@ def test_a_corrupt_compacted_follower_is_copied_again(new_cluster):
         file.write(b"BROKEN")
     eventually(lambda: logged(follower, "Re-creating a corrupt replica"), 30, what="the repair")
     eventually(lambda: segment.exists() and b"intact" in segment.read_bytes(), 30, what="the new copy")
+    (saved,) = follower.log_dirs[0].glob("t-0.*-truncated/*.log")
+    assert b"BROKEN" in saved.read_bytes()
     cluster.wait_in_sync()
 
 

@@ -4,6 +4,7 @@ import json
 import os
 
 import pytest
+from confluent_kafka import Producer
 
 from broker import eventually, needletail
 from cluster import metric
@@ -63,6 +64,25 @@ def test_log_truncate_recovers_it_and_keeps_what_it_removes(cluster):
     cluster.start().write("t", {0: [b"new"]})
     assert cluster.values("t")[0] == [b"kept", b"new"]
     assert "all with a leader" in cluster.tool("cluster", "status")
+
+
+def test_a_transaction_that_loses_its_marker_is_named(new_cluster):
+    cluster = new_cluster(1).start()
+    cluster.create("t", [[1]])
+    producer = Producer(cluster.client_config({"transactional.id": "a"}))
+    producer.init_transactions(30)
+    producer.begin_transaction()
+    producer.produce("t", b"aborted")
+    producer.flush(30)
+    producer.abort_transaction(30)
+    directory = cluster.servers[0].partition_directory("t", 0)
+    eventually(lambda: "2 batches" in needletail("log", "dump", directory).stdout, what="the marker")
+    del producer
+    cluster.stop()
+    (segment,) = directory.glob("*.log")
+    os.truncate(segment, segment.stat().st_size - 5)
+    refused = needletail("log", "truncate", directory)
+    assert refused.returncode == 1 and "--start-offset 0" in refused.stdout and "--force" in refused.stderr
 
 
 @pytest.mark.parametrize("place", ["value", "base offset"])

@@ -114,16 +114,22 @@ def test_a_waiter_on_a_broker_with_a_hung_fsync_gets_a_released_lock(cluster):
             cluster.heal()
 
 
-def test_a_leader_whose_writes_hang_loses_its_producer(unstarted):
+@pytest.mark.parametrize("has_metadata_directory", [False, True])
+def test_a_leader_whose_writes_hang_loses_its_producer(unstarted, has_metadata_directory):
     for server in unstarted.servers:
         server.properties["log.tail.max.bytes"] = 0  # So that every append writes its segment.
+        if has_metadata_directory:
+            server.properties["metadata.log.dir"] = server.directory / "metadata"
     cluster = unstarted.start()
     controller, victim, other = cluster.roles()
     create_topic(cluster, [victim, other, controller])
     with RecordWriter(cluster, "t") as writer:
         cluster.hang_writes(victim)
         writer.wait_for_writes(RECOVERY_SECONDS)
-        assert not logged(victim, "is blocked")
+        if has_metadata_directory:
+            assert not logged(victim, "is blocked")
+        else:
+            eventually(lambda: logged(victim, "is blocked"), RECOVERY_SECONDS, what="the watchdog")
         cluster.heal()
     assert writer.lost_records() == 0 and not writer.errors
 

@@ -195,9 +195,11 @@ package final class LogDirectory: Sendable {
     /// What `Log.open` needs to know of a log.
     package func recoveryStart(of partition: TopicPartition, _ topicID: TopicID) -> RecoveryStart {
         let marks = checkpoints.marks(of: partition, topicID)
-        return RecoveryStart(
+        var start = RecoveryStart(
             recoveryPoint: marks.recoveryPoint, logStartOffset: marks.startOffset,
             durableOffset: completion.withLock { $0?.durableOffsets[.init(partition: partition, topicID: topicID)] }, clean: wasClean)
+        start.mayHaveHole = hasUnreportedLoss
+        return start
     }
 
     /// All logs are closed and the checkpoints written: the last act of a clean stop.

@@ -179,6 +179,7 @@ extension Recovery {
         var end = segment.baseOffset
         if point > segment.baseOffset {
             (position, end) = try trustedPart(of: segment, below: point)
+            if start.mayHaveHole, !start.acceptsMissingSegments { try verifyChecksums(of: segment, upTo: position) }
         } else {
             try log.indexes.clear(segment)
             segment.areTimesKnown = true
@@ -220,6 +221,18 @@ extension Recovery {
             log.store.syncs.add(segment.log)
         }
         return end
+    }
+
+    private func verifyChecksums(of segment: Segment, upTo limit: Int64) throws {
+        var scanner = BatchScanner(disk: disk, file: segment.file, end: limit, chunk: 256 << 10)
+        var (position, offset) = (Int64(0), segment.baseOffset)
+        while true {
+            switch try scanner.checkedHeader(at: position) {
+            case .end: return
+            case .damaged(let detail): throw LogError.corrupted(path: segment.path, offset: offset, position: position, detail: detail)
+            case .batch(let header): (position, offset) = (position + Int64(header.sizeInBytes), Offset(header.nextOffset))
+            }
+        }
     }
 
     /// Below the recovery point index entries are exact, or damaged; those above it are dropped and made anew.

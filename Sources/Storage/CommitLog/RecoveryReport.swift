@@ -11,6 +11,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var clean: Bool
     /// There is no other replica to repair from: open with what is left and warn, instead of throwing `corrupted`.
     package var acceptsMissingSegments = false
+    /// The journal's replay may have extended a shortened segment, and left zeros below the recovery point.
+    var mayHaveHole: Bool = false
     /// A release that recorded no removals may have compacted the log, even if its policy is now `delete`.
     package var mayPredateRemovalHistory = false
     /// Other brokers already rely on `logStartOffset` and `recoveryPoint` being the log's start and end.

@@ -68,6 +68,20 @@ struct FailingDiskTests {
         #expect(try harness.intactRecords(in: "t") == 1001)
     }
 
+    @Test func `a journal that cannot be replayed is kept for the next start`() throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk()
+        #expect(try harness.produce(5, to: "t").errorCode == 0)
+        for disk in harness.disks { disk.crash() }
+        harness.disks[1].makeUnreadable(Self.segment)
+        harness.disks[1].fail(.write, with: .io(5), times: .max, pathSuffix: Self.segment)
+        try harness.restart()
+        #expect(harness.broker.disks[1].standing == .offline)
+        harness.disks[1].makeAllReadable()
+        harness.disks[1].clearFaults()
+        try harness.crashAndRestart(.process)
+        #expect(try harness.intactRecords(in: "t") == 5)
+    }
+
     @Test func `a directory continues without its failed journal device, and loses nothing`() throws {
         let journals = [SimulatedDisk(name: "ja"), SimulatedDisk(name: "jb")]
         let harness = try BrokerHarness.withTopicOnSecondDisk(journals: journals)

@@ -70,6 +70,19 @@ struct FrozenDiskTests {
         #expect(try (1..<10).allSatisfy { _ in try harness.produced()?.errorCode == 0 })
     }
 
+    @Test func `compaction continues on the other disk`() throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk(["cleanup.policy": "compact"])
+        harness.frozenDisk = harness.disks[1]
+        harness.pass(seconds: 20)
+        let waiting = harness.heldWork.filter { $0.work is LogCleaning }
+        #expect(waiting.count == 1)
+        try harness.alter(2, "other", [("cleanup.policy", 0, "compact")])
+        harness.holdsWork = true
+        harness.pass(seconds: 20)
+        #expect(
+            harness.heldWork.contains { $0.work is LogCleaning && $0.place.disk?.disk === harness.disks[0] })
+    }
+
     @Test func `a blocking call on a loop traps`() async {
         await #expect(processExitsWith: .failure) {
             LoopGuard.run { _ = try? SimulatedDisk().open("f", .create) }

@@ -10,11 +10,8 @@ import Vocabulary
 @testable import Upkeep
 
 struct CorruptLeaderTests {
-    @Test(
-        arguments: [(hasPeer: false, leader: 1), (true, 1), (true, 2)] as [(hasPeer: Bool, leader: BrokerID)])
-    func `a corrupt replica is reported lost only if another is in sync`(hasPeer: Bool, leader: BrokerID)
-        throws
-    {
+    @Test(arguments: [false, true])
+    func `a corrupt leader reports its replica lost only if another is in sync`(hasPeer: Bool) throws {
         let harness = try BrokerHarness()
         let control = harness.control
         let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
@@ -23,7 +20,6 @@ struct CorruptLeaderTests {
         (change.replicas, change.directories, change.isr) = (
             [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]
         )
-        change.leader = leader
         control.loop.image.replay(.partitionChanged(key, change), at: control.loop.image.lastOffset + 1)
         control.services.losses.replaceCorrupt(partition)
         var reported: [UUID128] = []
@@ -33,5 +29,27 @@ struct CorruptLeaderTests {
         #expect(reported == (hasPeer ? [ReplicaDirectory.lost] : []))
         #expect(partition.isLed == !hasPeer)
         #expect(harness.disks[0].exists("t-0"), "the data stays until another replica leads")
+    }
+
+    @Test(arguments: [false, true])
+    func `a corrupt follower waits for its turn, and stays if another replica has left`(hasOtherLeft: Bool)
+        throws
+    {
+        let harness = try BrokerHarness()
+        let loop = harness.control.loop
+        let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
+        let partition = try #require(loop.upkeep.partition(key))
+        var change = PartitionChange(partitionEpoch: 1)
+        (change.replicas, change.directories, change.isr, change.leader) = (
+            [1, 2], [.zero, .zero], [1, 2], 2
+        )
+        loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
+        harness.control.services.losses.replaceCorrupt(partition)
+        #expect(partition.offlineReason == nil)
+        (change.partitionEpoch, change.isr, change.leader) = (2, [1], 1)
+        if hasOtherLeft { loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1) }
+        harness.broker.health.confirmMetadata(asOf: loop.now)
+        loop.timers.fire(at: loop.now.adding(milliseconds: 2000))
+        #expect((partition.offlineReason == nil) == hasOtherLeft)
     }
 }
