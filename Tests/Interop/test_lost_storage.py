@@ -196,7 +196,7 @@ def test_a_sole_replica_waits_for_its_unmounted_volume(new_cluster, is_mounted_a
     victim.stop()
     mount_point, directory_id = victim.log_dirs[0], volumes.directory_id(victim)
     volume = mount_point.rename(mount_point.with_name("volume"))
-    cluster.format()
+    cluster.format_as_initial_voter(victim)
     assert volumes.directory_id(victim) == directory_id
     for _ in range(2):
         victim.start(40)

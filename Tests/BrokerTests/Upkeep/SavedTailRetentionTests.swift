@@ -1,8 +1,13 @@
-import Loops
+import CommitLog
 import Messages
+import Metadata
 import SimulatedDisk
 import Testing
 import Vocabulary
+
+@testable import Loops
+@testable import Partitions
+@testable import Upkeep
 
 struct SavedTailRetentionTests {
     @Test func `saved tails are deleted after seven days, or when the disk is full`() throws {
@@ -19,6 +24,22 @@ struct SavedTailRetentionTests {
         disk.setCapacity(disk.usedBytes - disk.reservedBytes)
         for _ in 0..<3 { harness.advance(milliseconds: 1000) }
         #expect(!disk.exists(names[1]))
+    }
+
+    @Test func `a corrupt replica's files are kept until its new copy is in sync`() throws {
+        let harness = try BrokerHarness()
+        let (loop, disk) = (harness.control.loop, harness.disks[0])
+        let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
+        let name = "t-0.0.\(harness.now.timestamp.milliseconds - 8 * 86_400_000)-truncated"
+        disk.setBytes([1], of: name + "/00000000000000000000.log")
+        harness.broker.disks[0].savedTails?.load(name, from: disk)
+        for (epoch, isr): (Int32, [BrokerID]) in [(1, [2]), (2, [1, 2])] {
+            var change = PartitionChange(partitionEpoch: epoch)
+            (change.replicas, change.directories, change.isr) = ([1, 2], [.zero, .zero], isr)
+            loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
+            harness.pass(seconds: 3)
+            #expect(disk.exists(name) == !isr.contains(1))
+        }
     }
 
     @Test func `an unresolved tail is reported, and kept until its marker is removed`() throws {

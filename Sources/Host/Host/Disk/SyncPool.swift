@@ -89,7 +89,8 @@ final class SyncPool<Owner: Sendable>: Sendable {
             }
             return state.queuedCount > state.idleThreads && state.threads.count < threadsMax
         }
-        if needsThread { startThread() } else { distinct.count > 1 ? state.wakeAll() : state.wakeOne() }
+        if needsThread { startThread() }
+        distinct.count > 1 ? state.wakeAll() : state.wakeOne()
     }
 
     /// Waits until all that was asked for before this call is done and told. More may be asked for meanwhile.
