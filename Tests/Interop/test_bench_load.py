@@ -20,7 +20,8 @@ def bench(broker: Broker, topic: str, workload: str) -> tuple[dict, str]:
 
 @pytest.mark.parametrize("mode", ["", "--like-client"])
 def test_many_producers_with_many_keys_deliver_every_record(broker: Broker, topic: str, mode: str) -> None:
-    load = "--producers 50 --keys 100000 --partitions 100 --rate 5000 --records 500"
+    # Only records that arrive before the last one is sent are measured, and first appends are slower.
+    load = "--producers 50 --keys 100000 --partitions 100 --rate 500 --records 500"
     result, _ = bench(broker, topic, f"end-to-end {mode} {load}")
     assert result["recordsInAll"] == result["recordsAcknowledged"] == 500
     assert result["latencyMs"]["of"] == "end to end" and result["latencyMs"]["count"] > 0

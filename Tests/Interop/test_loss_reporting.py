@@ -34,7 +34,7 @@ def test_losses_are_reported_without_a_checkpointed_high_watermark(new_cluster):
     shutil.rmtree(stale.log_dirs[0])
     cluster.format_as_initial_voter(stale)
     stale.start(40)
-    assert logged(stale, "error", "one replica", "partitions=1", "topics=single")
+    assert logged(stale, "error", "the partition is offline", "topic=single", "mount its volume")
 
 
 def test_records_lost_to_an_unnoticed_rollback_are_reported_until_they_are_replayed(new_cluster):
