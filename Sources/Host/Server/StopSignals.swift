@@ -24,12 +24,11 @@ package struct StopSignals {
     package func waitAndStop(_ stop: @escaping @Sendable () -> Void) {
         _ = next(orDone: -1)
         let done = nt_eventfd()
-        let thread = HostThread("stop") {
-            stop()
-            var one: UInt64 = 1
-            _ = write(done, &one, 8)
-        }
-        if next(orDone: done) { _exit(130) }
+        // The watcher gets the new thread, so that a limit on threads cannot prevent the stop.
+        let thread = HostThread("signals") { [self] in if next(orDone: done) { _exit(130) } }
+        stop()
+        var one: UInt64 = 1
+        _ = write(done, &one, 8)
         thread.join()
     }
 
