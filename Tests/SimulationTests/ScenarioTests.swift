@@ -81,13 +81,14 @@ struct ScenarioTests {
         let lines = Lines()
         cluster.world.trace.print = { lines.all.append($0) }
         let full = try #require(cluster.leader)
-        full.disks[0].setCapacity(full.disks[0].usedBytes)
+        // Not a capacity: the broker would delete its reserve file, and have space again.
+        full.disks[0].limitSpace(to: 0)
         // It resigns, cannot write down the next term, and hears nothing of more than a leader sends ahead.
         #expect(cluster.run(forMs: 60_000) { cluster.leader.map { $0 !== full } ?? false })
         let end = try #require(cluster.leader?.probe?.logEndOffset) + 300
         #expect(cluster.run(forMs: 60_000) { (cluster.leader?.probe?.appliedOffset ?? 0) > end })
         #expect(lines.all.contains { $0.contains("Cannot write quorum-state") })
-        full.disks[0].setCapacity(1 << 40)
+        full.disks[0].limitSpace(to: nil)
         #expect(cluster.run(forMs: 10_000) { full.probe?.appliedOffset ?? 0 > end })
         #expect(cluster.world.failure == nil)
     }
