@@ -5,7 +5,7 @@ import Vocabulary
 
 /// Completes the files of a directory's logs after a crash, with what the journal has of them.
 ///
-/// The journal holds everything that was acknowledged and whose file had not been synced for good. An entry says where its bytes belong. They
+/// The journal holds everything that was acknowledged and whose file had not been fsynced. An entry says where its bytes belong. They
 /// are written even if they can be read there: after a failed write-back, only the page cache has them.
 ///
 /// An entry counts for nothing
