@@ -122,7 +122,10 @@ def test_another_brokers_volume_is_refused_and_is_not_trusted_when_relabelled(ne
 
 
 def halve(path):
-    os.truncate(path, len(path.read_bytes().rstrip(b"\0")) // 2)
+    """Returns whether the file had anything to lose."""
+    size = len(path.read_bytes().rstrip(b"\0"))
+    os.truncate(path, size // 2)
+    return size > 0
 
 
 def remove_segments(data):
@@ -135,15 +138,18 @@ def remove_segments(data):
 
 
 def shorten_all_logs(data):
-    for path in data.glob("*/*.log"):
-        halve(path)
+    shortened = {path.parent.name for path in data.glob("*/*.log") if halve(path)}
+    assert shortened >= {"records-0", "records-1", "records-2"}
 
 
 def remove_journal_and_checkpoints(data):
-    for path in [*data.glob("journal-*"), *data.glob("*checkpoint*"), data / "__cluster_metadata-0/quorum-state"]:
+    (journal,) = data.glob("journal-*")
+    assert (data / "checkpoint-journal").exists()
+    for path in [journal, *data.glob("*checkpoint*"), data / "__cluster_metadata-0/quorum-state"]:
         path.unlink()
-    for directory in data.glob("records-*"):
-        halve(segment_files(directory)[-1])
+    for partition in range(3):
+        # The last segment that is not empty.
+        assert any(map(halve, reversed(segment_files(data / f"records-{partition}"))))
 
 
 def remove_metadata_log(data):

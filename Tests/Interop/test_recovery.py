@@ -60,8 +60,15 @@ def files(directory, suffix, which=slice(None)):
 
 
 def rewrite(paths, change):
-    for path in paths:
-        path.write_bytes(change(path.read_bytes()))
+    before = [path.read_bytes() for path in paths]
+    for path, data in zip(paths, before):
+        path.write_bytes(change(data))
+    assert [path.read_bytes() for path in paths] != before, f"nothing changed in {paths}"
+
+
+def stored_bytes(directory):
+    """Without preallocated zeros, whose loss is no damage."""
+    return {path.name: data for path in directory.iterdir() if (data := path.read_bytes().rstrip(b"\0"))}
 
 
 # --- what a loss of power takes, the journal gives back ---
@@ -90,7 +97,9 @@ def test_what_the_files_lost_comes_back(journaled, loss):
     broker, topic, records, directory = journaled
     written_batches(directory, RECORDS)
     broker.kill()
+    before = stored_bytes(directory)
     LOSSES[loss](directory)
+    assert stored_bytes(directory) != before, "nothing was lost"
     broker.start()
     check_whole(broker, topic, records)
 
@@ -175,11 +184,12 @@ def test_damaged_side_files_are_made_anew(written, suffix, damage):
 @pytest.mark.parametrize("damage", ["deleted", "noise"])
 def test_damaged_checkpoints(written, name, damage):
     broker, topic, records, directory = written
-    broker.restart(clean=True)
-    broker.kill()
-    found = [p for p in (directory / name, broker.log_dirs[0] / name) if p.exists()]
-    for path in found:
-        path.unlink() if damage == "deleted" else path.write_bytes(os.urandom(200))
+    broker.stop()
+    if name != ".kafka_cleanshutdown":  # A start removes the marker, and creates checkpoint-journal.
+        broker.start().kill()
+    path = (directory if name == "leader-epoch-checkpoint" else broker.log_dirs[0]) / name
+    assert path.exists()
+    path.unlink() if damage == "deleted" else path.write_bytes(os.urandom(200))
     broker.start()
     check_whole(broker, topic, records)
 
@@ -222,9 +232,13 @@ def test_producers_are_remembered_without_snapshots(make_broker, topic):
         producer, epoch = link.producer_id()
         sent = [batch([b"%d" % i] * 3, producer, epoch, i * 3) for i in range(8)]
         assert [link.produce(topic, 0, each) for each in sent] == [(0, i * 3) for i in range(8)]
-    for _ in range(2):
+    for has_snapshot in (False, True):
+        if has_snapshot:
+            broker.restart(clean=True)  # A clean shutdown writes one.
         broker.kill()
-        [p.unlink() for p in broker.partition_directory(topic).glob("*.snapshot")]
+        snapshots = list(broker.partition_directory(topic).glob("*.snapshot"))
+        assert snapshots or not has_snapshot
+        [p.unlink() for p in snapshots]
         broker.start()
         with Connection(broker.address) as link:
             assert link.produce(topic, 0, sent[7]) == (0, 21), "the last batch again"
@@ -264,7 +278,7 @@ def test_flipped_byte_in_an_old_segment_is_reported_never_cut(written):
     data = bytearray(old.read_bytes())
     data[victim.position + 100] ^= 0x40
     old.write_bytes(data)
-    (broker.log_dirs[0] / "recovery-point-offset-checkpoint").unlink(missing_ok=True)
+    (broker.log_dirs[0] / "recovery-point-offset-checkpoint").unlink()
     before = {p.name: len(p.read_bytes().rstrip(b"\0")) for p in segment_files(directory)}
     broker.start()
     assert [r.value for r in ALL["kcat"].consume(broker.bootstrap, "healthy", 0)] == [r.value for r in records[:100]]

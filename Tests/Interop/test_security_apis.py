@@ -442,9 +442,11 @@ def test_a_cluster_that_uses_scram_between_brokers_keeps_its_security_state(new_
     assert all(expected)
 
     # No voter knows what is committed, and none has a snapshot or the file of `format`.
+    hints = [voter.log_dirs[0] / "__cluster_metadata-0" / "commit-hint" for voter in cluster.servers]
+    eventually(lambda: all(hint.exists() for hint in hints), 30, what="a commit hint on every voter")
     cluster.crash()
-    for voter in cluster.servers:
-        (voter.log_dirs[0] / "__cluster_metadata-0" / "commit-hint").unlink(missing_ok=True)
+    for hint in hints:
+        hint.unlink()
     cluster.start()
     assert [security_state(voter) for voter in cluster.servers] == [expected] * 3
 

@@ -35,11 +35,16 @@ def restore(server: NeedletailServer, backup: Path) -> None:
 def roll_back(server: NeedletailServer, backup: Path) -> None:
     """Imitates a block-level restore: files keep their inodes and birth times."""
     data = server.log_dirs[0]
+    assert _digests(data) != _digests(backup), "nothing has changed since the backup"
     for path in sorted(data.rglob("*"), reverse=True):
         if not (backup / path.relative_to(data)).exists():
             path.rmdir() if path.is_dir() else path.unlink()
     shutil.copytree(backup, data, dirs_exist_ok=True)
     shutil.rmtree(backup)
+
+
+def _digests(directory: Path) -> dict[Path, str]:
+    return {path.relative_to(directory): digest for path, (_, digest) in fingerprint(directory).items()}
 
 
 def fingerprint(directory: Path) -> dict[Path, tuple[int, str]]:
