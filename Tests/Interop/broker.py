@@ -61,6 +61,7 @@ class Process:
 
     def restart(self, clean: bool = False) -> "Process":
         if self.process is not None:
+            self.check_alive()
             if clean:
                 self.stop()
             else:
@@ -69,6 +70,7 @@ class Process:
 
     def pause(self) -> None:
         suspend(self.process)
+        self.check_alive()
 
     def resume(self) -> None:
         self.process.send_signal(signal.SIGCONT)

@@ -133,6 +133,7 @@ class Cluster(Ensemble):
     def crash(self, *servers: NeedletailServer) -> None:
         """Kills these brokers, or all, before any can react to the loss of another."""
         victims = servers or self.running
+        assert victims, "no broker is running"
         for server in victims:
             server.pause()
         for server in victims:

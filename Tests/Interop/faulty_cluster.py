@@ -178,6 +178,9 @@ class FaultyCluster(Cluster):
         writes_hang: bool = False,
         threads_fail: bool = False,
     ) -> None:
+        if server.is_alive() and (fsync_ms or clock_seconds or writes_hang or threads_fail):
+            # The dynamic loader only warns about a library that it cannot preload.
+            assert "/faults.so" in Path(f"/proc/{server.pid}/maps").read_text(), "the fault library is not loaded"
         # In place: truncating a mapped file would kill the broker with SIGBUS.
         with (server.directory / "faults").open("r+b") as file:
             file.write(struct.pack("iiii", fsync_ms, clock_seconds, writes_hang, threads_fail))

@@ -10,6 +10,8 @@ import random
 import shutil
 import subprocess
 
+from broker import eventually
+
 
 def is_possible() -> str | None:
     """Why hosts cannot be made here; None when they can."""
@@ -98,6 +100,14 @@ class Hosts:
         for other in range(len(self.names)):
             if other != number:
                 self.cut(other, number)
+
+    def wait_for_dropped_packet(self) -> None:
+        """Proves that a rule has matched since the last `heal`."""
+        def has_dropped(prefix: list[str]) -> bool:
+            rules = subprocess.check_output([*prefix, "iptables", "-w", "-nvxL", "INPUT"], text=True)
+            return any(int(rule.split()[0]) for rule in rules.splitlines() if " DROP " in rule)
+
+        eventually(lambda: any(map(has_dropped, self.prefixes)), 30, what="a dropped packet")
 
     def heal(self) -> None:
         for name in self.names:

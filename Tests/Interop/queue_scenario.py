@@ -146,6 +146,8 @@ class QueueScenario:
 
     def end_worker(self) -> None:
         signals = self._random.choice([[9], [9], [15], [15, 2]])
+        if not self._running_workers():
+            self._start_worker("-j", "4")
         for worker in self._running_workers()[:1]:
             for number in signals:
                 worker.send_signal(number)

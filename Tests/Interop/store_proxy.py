@@ -22,13 +22,15 @@ class FaultProxy:
     """`mode` and `delay` (seconds) may be set at any time, and apply to the requests that follow.
 
     "down" closes the connection of each request. "hang" holds requests until the mode changes, so a write can take
-    effect after its client has given up. `requests` has the method and target of every request.
+    effect after its client has given up. `requests` has the method and target of every request, and `faults` the
+    mode of each one that was held or failed.
     """
 
     def __init__(self, server_port: int, delay: float = 0) -> None:
         self.mode: Mode = "up"
         self.delay = delay
         self.requests: list[tuple[str, str]] = []
+        self.faults: list[Mode] = []
         self.port = free_port()
         self.endpoint = f"http://127.0.0.1:{self.port}"
         self._server_port = server_port
@@ -75,8 +77,11 @@ class FaultProxy:
         length = re.search(rb"(?im)^content-length: *(\d+)", head)
         remaining = int(length[1]) - len(body) if length else 0
         time.sleep(self.delay)
-        while (mode := self.mode) == "hang":
+        if (mode := self.mode) != "up":
+            self.faults.append(mode)
+        while mode == "hang":
             time.sleep(0.05)
+            mode = self.mode
         if mode == "down":
             raise ConnectionAbortedError
         if mode == "slow_down":

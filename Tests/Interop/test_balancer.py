@@ -56,6 +56,7 @@ def restarts_in_turn(cluster):
 
     def restart():
         victim = next(victims)
+        victim.check_alive()
         victim.kill()
         time.sleep(0.5)
         victim.start()

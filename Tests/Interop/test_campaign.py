@@ -69,9 +69,14 @@ class AsyncLoad(Load):
 LOADS = {"numbers": Load, "of-kafka-python": PythonLoad, "of-aiokafka": AsyncLoad}
 
 
-def fail_and_heal(ensemble, hosts: netns.Hosts | None, chance: random.Random) -> None:
+def faults(hosts: netns.Hosts | None) -> list[str]:
+    return ["kill", "kill", "pause", "isolate", "mute", "deafen"] if hosts else ["kill", "kill", "pause"]
+
+
+def fail_and_heal(ensemble, hosts: netns.Hosts | None, chance: random.Random) -> str:
+    ensemble.check_alive()
     victims = chance.sample(ensemble.servers, chance.choice([1, 1, 1, 2, len(ensemble.servers)]))
-    fault = chance.choice(["kill", "kill", "pause", "isolate", "mute", "deafen"] if hosts else ["kill", "kill", "pause"])
+    fault = chance.choice(faults(hosts))
     if fault == "pause":
         victims[0].pause()
         time.sleep(chance.uniform(0.1, 3))
@@ -84,7 +89,9 @@ def fail_and_heal(ensemble, hosts: netns.Hosts | None, chance: random.Random) ->
     else:
         getattr(hosts, fault)(victims[0].number - 1)
         time.sleep(chance.uniform(0.5, 4))
+        hosts.wait_for_dropped_packet()
         hosts.heal()
+    return fault
 
 
 def campaign(ensemble, hosts: netns.Hosts | None = None) -> None:
@@ -94,9 +101,10 @@ def campaign(ensemble, hosts: netns.Hosts | None = None) -> None:
     end = time.monotonic() + SECONDS
     with ExitStack() as stack:
         loads = [stack.enter_context(load(ensemble, topic)) for topic, load in LOADS.items()]
-        while time.monotonic() < end:
+        unused = set(faults(hosts))
+        while time.monotonic() < end or unused:
             time.sleep(chance.uniform(0.2, 1.5))
-            fail_and_heal(ensemble, hosts, chance)
+            unused.discard(fail_and_heal(ensemble, hosts, chance))
         eventually(lambda: all(is_whole(ensemble, topic) for topic in LOADS), 40, what="all replicas in sync")
     for load in loads:
         assert load.count() > 100, load.topic

@@ -28,6 +28,7 @@ class Killer(threading.Thread):
         try:
             for _ in range(self.times):
                 time.sleep(self.chance.uniform(0.05, self.longest))
+                self.broker.check_alive()
                 self.broker.kill()
                 time.sleep(self.chance.choice([0, 0, 0.1]))
                 self.broker.start()

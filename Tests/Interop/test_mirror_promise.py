@@ -131,6 +131,7 @@ def test_a_successful_promotion_leaves_nothing_behind(new_cluster, tmp_path, see
                 return
             migration.follow_advice(output)
         assert code == 0, "the operator followed every advice, and the promotion still fails"
+        assert moment is None or migration.interruption, f"no promotion reached the moment '{moment}'"
 
         # ACLs are not copied, and neither is a change to a topic that an earlier attempt promoted. Both are named.
         warnings = "\n".join(line for line in output.splitlines() if line.startswith("warning: "))

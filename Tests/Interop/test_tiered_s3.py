@@ -38,6 +38,10 @@ def proxy(bucket, monkeypatch):
         yield started
 
 
+def wait_for_fault(proxy):
+    eventually(lambda: proxy.mode in proxy.faults, timeout=30, what=f"a request in the mode {proxy.mode}")
+
+
 def test_a_cluster_is_restored_from_s3_and_is_silent_while_idle(new_cluster, bucket, proxy):
     original, values = new_cluster(1, properties(bucket.url("original"))).start(), {0: numbered(3000, size=1000)}
     original.create("t", [[1]], TIERED)
@@ -91,6 +95,7 @@ def test_a_replica_is_added_while_the_store_hangs(new_cluster, bucket, proxy):
     wait_evicted(cluster, "t")
     proxy.mode = "hang"
     cluster.write("t", {0: [b"local"]})
+    wait_for_fault(proxy)
     cluster.tool("topic", "reassign", "t", "--replicas", 2, "--wait")
     proxy.mode = "up"
     assert cluster.values("t") == {0: [b"remote", b"local"]}
@@ -120,6 +125,8 @@ def test_a_lookup_of_a_local_time_needs_no_store(new_cluster, bucket, proxy):
     proxy.mode = "down"
     cluster.servers[0].restart(clean=True)
     assert offset(cluster, "t", began - 1500) == offset(cluster, "t", MAX_TIMESTAMP) == 2
+    assert not fetch(cluster.servers[0], {("t", 0): 0})[0]["records"]
+    wait_for_fault(proxy)
 
 
 def test_a_hung_store_delays_no_local_partition_of_a_forwarded_fetch(new_cluster, bucket, proxy):
@@ -137,6 +144,7 @@ def test_a_hung_store_delays_no_local_partition_of_a_forwarded_fetch(new_cluster
     proxy.mode = "hang"
     parts = fetch(cluster.servers[0], {(local.name, 0): 0, (remote.name, 0): 0}, 500)
     assert parts[0]["records"] and not parts[1]["records"]
+    wait_for_fault(proxy)
 
 
 @pytest.mark.parametrize("mode", ["down", "hang"])
@@ -156,5 +164,6 @@ def test_local_tasks_pass_remote_ones_during_an_outage(new_cluster, bucket, prox
     topic.fill(5)
     session = Session(group, topic)
     assert offsets(session.take(5)) == list(range(10, 15))
+    wait_for_fault(proxy)
     proxy.mode = "up"
     assert offsets(session.take(10)) == list(range(10))

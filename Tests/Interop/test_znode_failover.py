@@ -132,6 +132,7 @@ class Reaper(threading.Thread):
             for _ in range(self.times):
                 time.sleep(self.chance.uniform(0.3, 1.0))
                 server = self.chance.choice(self.ensemble.servers)
+                server.check_alive()
                 server.kill()
                 time.sleep(self.chance.uniform(0.0, 0.8))
                 server.start()

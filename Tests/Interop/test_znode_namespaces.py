@@ -179,6 +179,7 @@ def test_a_follower_that_is_cut_off_disturbs_nobody(trio, hosts):
     others = [writer for writer in writers if writer.server is not follower]
     hosts.isolate(follower.number - 1)
     time.sleep(4)
+    hosts.wait_for_dropped_packet()
     hosts.heal()
     healed = time.monotonic()
     eventually(lambda: follower.mode() == "follower" or None, 20, what="the follower's return")
@@ -242,6 +243,7 @@ def test_a_session_outlives_its_broker_that_nobody_hears(trio, hosts):
     session = one.client_id[0]
     hosts.mute(follower.number - 1)
     time.sleep(8)  # Two timeouts.
+    hosts.wait_for_dropped_packet()
     assert "LOST" not in states, f"the session ended: {states}"
     assert one.connected and one.client_id[0] == session
     with client(leader.zookeeper) as python:

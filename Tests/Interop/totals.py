@@ -119,7 +119,7 @@ def run(bootstrap: str, orders: int, workers: int, kills: int, timeout: float = 
             if kills and number % (orders // (kills + 1)) == orders // (kills + 1) - 1:
                 producer.flush(60)
                 time.sleep(random.uniform(0.5, 2))
-                victim = random.randrange(workers)
+                victim = random.choice([index for index, worker in enumerate(crew) if worker.poll() is None])
                 crew[victim].kill()
                 crew[victim].wait()
                 disturb()

@@ -67,7 +67,8 @@ def run(bootstrap: str, tasks: int, workers: int, kills: int, protocol: str = "c
                     producer.flush(60)
                     # One that has its share of the work.
                     deadline = time.monotonic() + 60
-                    while not (able := [index for index, file in enumerate(doing) if file.exists() and file.stat().st_size]):
+                    while not (able := [index for index, file in enumerate(doing)
+                                        if file.exists() and file.stat().st_size and crew[index].poll() is None]):
                         assert time.monotonic() < deadline, "no worker does anything"
                         time.sleep(0.1)
                     victim = random.choice(able)
