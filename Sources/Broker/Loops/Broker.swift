@@ -48,4 +48,6 @@ package final class Broker: Sendable {
         self.disks = disks
         self.topology = SharedTopology(topology)
     }
+
+    deinit { for disk in disks { disk.forgetPartitions() } }
 }

@@ -56,6 +56,12 @@ package final class BrokerDisk: Sendable {
         raw = Atomic(Standing.open.rawValue)
     }
 
+    /// Breaks the reference cycles with its partitions, for a process that outlives the broker.
+    package func forgetPartitions() {
+        preallocations.forgetAll()
+        _ = (tails.take(), unopenable.take())
+    }
+
     package var standing: Standing { Standing(rawValue: raw.load(ordering: .relaxed))! }
     /// The names of the saved tails that wait for the operator.
     package var unresolvedTails: [String] { savedTails?.unresolved ?? [] }

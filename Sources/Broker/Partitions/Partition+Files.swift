@@ -11,6 +11,8 @@ extension Partition {
         var log: Log? { didSet { closed = nil } }
         var closed: ClosedLog?
         var writeCaching: Bool
+        /// The disk's `Preallocations` list the partition.
+        var isHolder: Bool = false
         /// A sync is under way; the next is asked for when it returns, for all that came in between.
         fileprivate(set) var isSyncing = false
         /// A checkpoint was asked for meanwhile: the next sync is one.
@@ -79,7 +81,7 @@ extension Partition {
         func attempt() -> Appended {
             withFiles { files in
                 guard let appended = append(&files) else { invariantFailed("a blocking append to \(id) was deferred") }
-                if files.log?.hasPreallocation == true { disk.preallocations.add(self) }
+                disk.preallocations.update(self, &files)
                 return appended
             }
         }
@@ -97,9 +99,9 @@ extension Partition {
         return LoopGuard.run(isOnLoop: false) {
             files.withLock { files in
                 guard let log = files.log, !log.isIdle else { return append(&files, false) }
-                let (end, reservation) = (log.endOffset, log.hasPreallocation)
+                let end = log.endOffset
                 let appended = append(&files, true)
-                if !reservation, log.hasPreallocation { disk.preallocations.add(self) }
+                disk.preallocations.update(self, &files)
                 // The other thread first gives back the preallocated blocks.
                 return appended?.failure?.diskError?.reason == .noSpace && log.endOffset == end ? nil : appended
             }
@@ -363,7 +365,9 @@ extension Partition {
 
     /// `takeOffline` leaves the log in place when a write is in progress.
     private func dropLogIfOffline(_ files: inout Files) {
-        if offlineReason != nil { files.log = nil }
+        if offlineReason == nil { return }
+        files.log = nil
+        disk.preallocations.update(self, &files)
     }
 
     /// Asks for a sync of all that is there, whatever the topic's settings (flush.ms, checkpoints, the end of write caching).

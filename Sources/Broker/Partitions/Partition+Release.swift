@@ -43,7 +43,7 @@ extension Partition {
         let released = files.withLockIfAvailable { files -> Released? in
             guard offlineReason == nil, let log = files.log else { return nil }
             files.log = nil
-            disk.preallocations.remove(self)
+            disk.preallocations.update(self, &files)
             return standing.withLock { standing in
                 let before = standing
                 standing.isLeaving = true

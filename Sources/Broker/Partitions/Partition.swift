@@ -118,7 +118,6 @@ package final class Partition: Sendable {
             return (standing.takeOffline(reason, code), wasOnline)
         }
         _ = detachLog()
-        disk.preallocations.remove(self)
         return result
     }
 
@@ -128,7 +127,13 @@ package final class Partition: Sendable {
 
     /// Drops the log of an offline partition, after which its directory may be renamed.
     /// - Returns: false while a write is in progress.
-    package func detachLog() -> Bool { files.withLockIfAvailable { $0.log = nil } != nil }
+    package func detachLog() -> Bool {
+        let detached: Void? = files.withLockIfAvailable { files in
+            files.log = nil
+            disk.preallocations.update(self, &files)
+        }
+        return detached != nil
+    }
 
     /// Takes the partition offline after any write in progress.
     /// - Returns: the loops to wake, and the log to close unless the partition was already offline.

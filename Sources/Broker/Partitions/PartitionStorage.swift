@@ -100,7 +100,7 @@ package struct PartitionStorage {
             else { return try log.releaseIfIdle() }
             files.log = nil
             files.closed = closed
-            partition.disk.preallocations.remove(partition)
+            partition.disk.preallocations.update(partition, &files)
             partition.noteChange()
         }
     }

@@ -5,23 +5,34 @@ import Synchronization
 import Vocabulary
 
 /// Keeps the preallocated blocks of one log directory in proportion to its free space, and takes them back from
-/// their partitions when space runs low. All methods but `add` block.
+/// their partitions when space runs low. Only `adapt` and `releaseAll` block.
 package final class Preallocations: Sendable {
-    private struct Holder: Sendable { weak var partition: Partition? }
-
     /// Segments may preallocate this part of the space that producers could still use.
     private static let divisor: Int64 = 8
 
     private let space: ReservedSpace?
-    private let holders: Mutex<[TopicIDPartition: Holder]> = Mutex([:])
+    /// Strong references: a weak one would slow down every retain and release of its partition.
+    private let holders: Mutex<[TopicIDPartition: Partition]> = Mutex([:])
 
     package init(_ space: ReservedSpace?) { self.space = space }
 
-    func add(_ partition: Partition) { holders.withLock { $0[partition.key] = Holder(partition: partition) } }
-
-    func remove(_ partition: Partition) {
-        holders.withLock { if $0[partition.key]?.partition === partition { $0[partition.key] = nil } }
+    /// Lists a partition while it has a log that has preallocated. Must follow an append, and the log's removal.
+    func update(_ partition: Partition, _ files: inout Partition.Files) {
+        if files.isHolder {
+            if files.log == nil { remove(partition, &files) }
+        } else if files.log?.hasPreallocation == true {
+            files.isHolder = true
+            holders.withLock { $0[partition.key] = partition }
+        }
     }
+
+    private func remove(_ partition: Partition, _ files: inout Partition.Files) {
+        files.isHolder = false
+        holders.withLock { if $0[partition.key] === partition { $0[partition.key] = nil } }
+    }
+
+    /// Breaks the reference cycle through the partitions' disk.
+    package func forgetAll() { holders.withLock { $0 = [:] } }
 
     /// - Parameter lowBytes: below this much free space, producers are throttled or rejected.
     /// - Returns: the space after any preallocated blocks have been given back.
@@ -46,11 +57,11 @@ package final class Preallocations: Sendable {
     @discardableResult
     package func releaseAll() throws(DiskError) -> Bool {
         space?.limitPreallocation(to: 0)
-        let partitions = holders.withLock { $0.values.compactMap(\.partition) }.sorted { $0.id < $1.id }
+        let partitions = holders.withLock { Array($0.values) }.sorted { $0.id < $1.id }
         for partition in partitions {
             try partition.withFiles { files throws(DiskError) in
                 if partition.offlineReason == nil { try files.log?.releasePreallocation() }
-                remove(partition)
+                remove(partition, &files)
             }
         }
         return !partitions.isEmpty
