@@ -19,6 +19,7 @@ final class WriteRing {
 
     private let ring: OpaquePointer
     private var underWay: [UInt64: Write] = [:]
+    private var ended: [Write] = []
     private var lastToken: UInt64 = 0
 
     /// Nil where the kernel has no io_uring, or forbids it: the pool for syncs does it all then.
@@ -52,7 +53,7 @@ final class WriteRing {
 
     /// Readable when a write has ended.
     var descriptor: Int32 { nt_ring_descriptor(ring) }
-    var isIdle: Bool { underWay.isEmpty }
+    var isIdle: Bool { underWay.isEmpty && ended.isEmpty }
 
     /// - Returns: false when the file system cannot write past the page cache, or the kernel does not want to.
     func begin(_ request: SyncRequest) -> Bool {
@@ -70,18 +71,24 @@ final class WriteRing {
 
     /// Calls `body` for each write that has ended; `isDone` is false when it has to be done in another way.
     func takeEnded(_ body: (_ request: SyncRequest, _ isDone: Bool) -> Void) {
+        while collect() {
+            let write = ended.removeFirst()
+            write.request.owner.took(SystemClock.instant() - write.start)
+            body(write.request, !write.hasFailed)
+        }
+    }
+
+    /// Reads the kernel's completions, of which a write has two.
+    /// - Returns: whether `takeEnded` has anything. The descriptor no longer says so.
+    func collect() -> Bool {
         var token: UInt64 = 0
         var outcome: Int32 = 0
         while nt_ring_next(ring, &token, &outcome) != 0 {
             guard var write = underWay.removeValue(forKey: token) else { continue }
             (write.completionsLeft, write.hasFailed) = (write.completionsLeft - 1, write.hasFailed || outcome < 0)
-            guard write.completionsLeft == 0 else {
-                underWay[token] = write
-                continue
-            }
-            write.request.owner.took(SystemClock.instant() - write.start)
-            body(write.request, !write.hasFailed)
+            if write.completionsLeft == 0 { ended.append(write) } else { underWay[token] = write }
         }
+        return !ended.isEmpty
     }
 
     func wait() { _ = nt_ring_wait(ring) }

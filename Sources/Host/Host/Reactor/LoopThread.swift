@@ -101,7 +101,7 @@ final class LoopThread<Logic: LoopLogic> {
         var events = [nt_event](repeating: nt_event(), count: 256)
         var timeout: Int32 = 0
         while !isFinished {
-            let count = nt_epoll_wait(epoll, &events, 256, timeout)
+            let count = wait(for: &events, timeout: timeout)
             now = SystemClock.now()
             for index in 0..<max(0, Int(count)) { handle(events[index]) }
             for connection in coalescedReads.expire(at: now.instant) { readAndSettle(connection) }
@@ -112,6 +112,16 @@ final class LoopThread<Logic: LoopLogic> {
             watched.turnEnded()
         }
         finish()
+    }
+
+    /// Between a journal write and its fdatasync, io_uring interrupts the wait and posts a completion. Neither is worth a turn.
+    private func wait(for events: inout [nt_event], timeout: Int32) -> Int32 {
+        var left = timeout
+        while true {
+            let count = nt_epoll_wait(epoll, &events, Int32(events.count), left)
+            guard left > 0, count < 0 || count == 1 && events[0].data & Self.writesWord != 0 && writes?.collect() == false else { return count }
+            left = Int32(max(0, Int64(timeout) - SystemClock.instant().milliseconds(since: now.instant)))
+        }
     }
 
     private func handle(_ event: nt_event) {
