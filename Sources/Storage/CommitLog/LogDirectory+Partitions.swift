@@ -69,18 +69,18 @@ extension LogDirectory {
     }
 
     /// Renames a corrupt replica's directory like a saved tail, which stays for `log.truncated.retention.ms`.
-    /// - Returns: as `markDeleted`, if the disk has no space to keep it; otherwise nil.
-    package func saveCorrupt(_ partition: TopicPartition, topicID: TopicID, now: Timestamp) throws(DiskError) -> String? {
+    /// Without space for the rename it stays in place, because it may hold the only intact copy of some records.
+    package func saveCorrupt(_ partition: TopicPartition, now: Timestamp) throws(DiskError) {
         var savedAt = now.milliseconds
         while disk.exists(SavedTails.name(partition, from: 0, savedAt: savedAt)) { savedAt += 1 }
         let name = SavedTails.name(partition, from: 0, savedAt: savedAt)
         do { try disk.rename("\(partition)", to: name) } catch {
-            guard error.isResourceShortage else { throw error }
-            return try markDeleted(partition, topicID: topicID)
+            guard error.reason == .noSpace else { throw error }
+            try checkpoints.space.releaseReserve()
+            try disk.rename("\(partition)", to: name)
         }
         try disk.sync(.directory(""))
         checkpoints.savedTails.add(name, .unknown)
-        return nil
     }
 
     /// Sets a directory aside that belongs to no topic known to the cluster. It is never deleted by us: what the

@@ -52,7 +52,8 @@ struct DirectoryOrder: Sendable {
             case .saveCorrupt:
                 directory.checkpoints.forget(partition, topicID, mayReturn: true)
                 guard directory.disk.exists(partition.description) else { return .retired(nil) }
-                do { return .retired(try directory.saveCorrupt(partition, topicID: topicID, now: now)) } catch { throw .disk(error) }
+                do { try directory.saveCorrupt(partition, now: now) } catch { throw .disk(error) }
+                return .retired(nil)
             case .discard(let move):
                 move.abandon()
                 // Another topic of its name may have been made there since.

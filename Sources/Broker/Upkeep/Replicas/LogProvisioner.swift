@@ -201,7 +201,7 @@ final class LogProvisioner {
         case .failed(.disk(let error)) where error.reason == .offline: break
         case .failed(let error):
             loop.log(
-                .error, "A deleted partition's directory could not be renamed.",
+                .error, "The directory of a deleted or corrupt replica could not be renamed.",
                 order.partition.logFields + [("reason", "\(error)")])
             if case .disk(let error) = error { disks.failed(order.disk, error) }
         case .made, .opened: invariantFailed("\(order.partition) was opened instead of deleted")
