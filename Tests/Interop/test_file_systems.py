@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from broker import eventually, needletail
+from broker import BrokerDied, eventually, needletail
 from clients import create_topic
 from cluster import Cluster, logged
 from loop_volume import LoopVolume
@@ -54,7 +54,8 @@ def test_records_served_after_a_failed_write_back_survive_a_reboot(volume, make_
     assert value in segment.read_bytes()
 
 
-def test_retention_frees_a_volume_without_a_free_block(volume, make_broker, tmp_path):
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_retention_frees_a_volume_without_a_free_block(volume, make_broker, tmp_path, is_restarted):
     eager = {"log.retention.check.interval.ms": 100, "replica.high.watermark.checkpoint.interval.ms": 100}
     settings = SMALL | eager | {"metadata.log.dir": tmp_path / "metadata"}
     broker = make_broker(log_dirs=[volume.path / "data"], **settings)
@@ -66,6 +67,10 @@ def test_retention_frees_a_volume_without_a_free_block(volume, make_broker, tmp_
     eventually(lambda: volume.fill() or logged(broker, "rejecting writes"), what="a full disk")
     volume.fill()
     assert volume.free_bytes() < MIB
+    if is_restarted:
+        broker.kill()
+        volume.fill()
+        broker.start()
     done = needletail("topic", "alter", "t", "--config", "retention.bytes=0", "--bootstrap", broker.bootstrap)
     assert done.returncode == 0, done.stderr
     eventually(lambda: logged(broker, "has space again"), 30, what="free space")
@@ -92,3 +97,37 @@ def test_a_frozen_volume_stops_neither_its_partitions_nor_the_other_volume(volum
         finally:
             volume.thaw()
         assert not logged(first, "is blocked")
+
+
+@pytest.mark.parametrize("volume", ["ext4"], indirect=True)
+def test_a_start_on_a_frozen_volume_says_so_and_continues_afterwards(volume, make_broker):
+    broker = make_broker(started=False, log_dirs=[volume.path / "data"], **SMALL)
+    volume.freeze()
+    try:
+        broker.launch()
+        eventually(lambda: logged(broker, "still being opened"), 30, what="the warning")
+    finally:
+        volume.thaw()
+    broker.wait_ready(60)
+
+
+@pytest.mark.parametrize("position", [0, 1])
+def test_a_sole_broker_does_not_format_the_mount_point_of_a_missing_volume(make_broker, tmp_path, position):
+    fstab, directories = tmp_path / "fstab", [tmp_path / "first/data", tmp_path / "second/data"]
+    fstab.write_text(f"/dev/absent {directories[position].parent} xfs nofail 0 0\n")
+    broker = make_broker(started=False, log_dirs=directories)
+    broker.prefix = ["unshare", "--mount", "sh", "-c", f'mount --bind {fstab} /etc/fstab && exec "$@"', "-"]
+    if subprocess.run([*broker.prefix, "true"], capture_output=True).returncode != 0:
+        pytest.skip("replacing /etc/fstab in a mount namespace needs root")
+    if position == 0:
+        with pytest.raises(BrokerDied):
+            broker.start()
+    else:
+        create_topic(broker.start().bootstrap, "t", partitions=2)
+        broker.stop()
+    assert logged(broker, f"{directories[position].parent}, which is not mounted")
+    assert not directories[position].exists()
+
+    fstab.write_text("")
+    broker.start()
+    assert (directories[position] / "meta.properties").exists()

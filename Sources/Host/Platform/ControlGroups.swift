@@ -78,8 +78,8 @@ private struct Mount {
             ["cgroup", "cgroup2"].contains(fields[dash + 1])
         else { return nil }
         isVersion2 = fields[dash + 1] == "cgroup2"
-        root = Self.unescaped(fields[3]).split(separator: "/")
-        point = Self.unescaped(fields[4])
+        root = MountTable.unescaped(fields[3]).split(separator: "/")
+        point = MountTable.unescaped(fields[4])
         options = fields[dash + 3].split(separator: ",")
     }
 
@@ -94,22 +94,5 @@ private struct Mount {
 
     func directories(downTo path: [Substring]) -> [String] {
         path.dropFirst(root.count).reduce(into: [point]) { $0.append("\($0[$0.count - 1])/\($1)") }
-    }
-
-    /// The kernel writes a space, tab, newline or backslash as a backslash and three octal digits.
-    private static func unescaped(_ field: Substring) -> String {
-        var bytes: [UInt8] = []
-        var rest = Array(field.utf8)[...]
-        while let byte = rest.popFirst() {
-            if byte == UInt8(ascii: "\\"),
-                let code = UInt8(String(decoding: rest.prefix(3), as: UTF8.self), radix: 8)
-            {
-                bytes.append(code)
-                rest = rest.dropFirst(3)
-            } else {
-                bytes.append(byte)
-            }
-        }
-        return String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -18,7 +18,7 @@ package struct HostResources: Sendable, Equatable {
         memoryBytes = min(physicalBytes > 0 ? physicalBytes : .max, groups.memoryBytes ?? .max)
     }
 
-    private static func contents(of path: String) -> String? {
+    static func contents(of path: String) -> String? {
         let descriptor = nt_open_read_only(path)
         guard descriptor >= 0 else { return nil }
         defer { close(descriptor) }

@@ -259,6 +259,7 @@ package final class Node: Sendable {
         var problems: [SettingsProblem] = []
         for (index, path) in paths.enumerated() {
             do throws(DiskError) {
+                try checkMounted(path)
                 disks.append(try PosixDisk(path, descriptorsMax: budget.filesPerDisk))
             } catch {
                 let why = error.detail.isEmpty ? "\(error)" : error.detail
@@ -274,6 +275,16 @@ package final class Node: Sendable {
         }
         if !problems.isEmpty { throw SettingsProblems(problems: problems) }
         return disks
+    }
+
+    /// A broker formats a new directory itself, and a mount point without its volume looks like one.
+    private static func checkMounted(_ path: String) throws(DiskError) {
+        guard !ReadOnlyDisk(path).exists("meta.properties"),
+            let volume = MountTable().missingVolume(containing: MountTable.resolved(path))
+        else { return }
+        throw DiskError(
+            .notFound, "open", path,
+            detail: "/etc/fstab lists a volume at \(volume), which is not mounted. Mount it, or remove it from that file")
     }
 
     /// For each log directory the disk of its journal: its own, or one that some may share.

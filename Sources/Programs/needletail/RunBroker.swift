@@ -23,6 +23,7 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     let code = Atomic(EXIT_SUCCESS)
     let service = ServiceNotifier(logger: logger)
     service?.starting { startStatus(of: running.withLock { $0 }) }
+    warnWhileOpening(logger) { running.withLock { $0 == nil } }
     // A start may take long, since it reads logs and waits for the others of its quorum. It must be stoppable meanwhile.
     let starter = HostThread("starter") {
         do throws(SettingsProblems) {
@@ -60,6 +61,17 @@ func runBroker(_ properties: Properties, _ options: LoggingOptions, mayMove: Boo
     sink.flush()
     audit?.flush()
     _exit(code.load(ordering: .relaxed))  // Whatever other threads are at.
+}
+
+/// Nothing else is logged while a call to a frozen file system blocks the start.
+private func warnWhileOpening(_ logger: Logger, _ isOpening: @escaping @Sendable () -> Bool) {
+    HostThread("start-watch") {
+        sleep(10)
+        while isOpening() {
+            logger.warning("The log directories are still being opened; check that none is frozen or hung.")
+            sleep(60)
+        }
+    }.detach()
 }
 
 private func startStatus(of node: Node?) -> String {
