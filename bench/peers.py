@@ -125,13 +125,17 @@ def write_properties(directory: Path, brokers: int, is_kafka: bool, extra: dict[
         if not is_kafka:
             own["http.listener"] = f"127.0.0.1:{next(ports)}"
         files.append(directory / f"{node}.properties")
-        files[-1].write_text("".join(f"{name}={value}\n" for name, value in (shared | own | extra).items()))
+        text = "".join(f"{name}={value}\n" for name, value in (shared | own | extra).items())
+        files[-1].write_text(text.replace("{dir}", str(own["log.dirs"])))
     return files, ",".join(f"127.0.0.1:{port}" for _, port, _ in nodes)
 
 
 @contextmanager
 def started(program: Path, brokers: int, directory: Path, extra: dict[str, str] | None = None) -> Iterator[Cluster]:
-    """`program` is a needletail binary, or the directory of a Kafka distribution. `extra` has broker properties."""
+    """`program` is a needletail binary, or the directory of a Kafka distribution.
+
+    `extra` has broker properties, in which `{dir}` stands for the broker's own log directory.
+    """
     directory.mkdir()
     is_kafka = program.is_dir()
     files, bootstrap = write_properties(directory, brokers, is_kafka, extra or {})

@@ -290,6 +290,8 @@ def parse_options() -> argparse.Namespace:
     add("shapes", nargs="*", default=SHAPES[:-1], help=f"{', '.join(SHAPES)}; default: all but retention")
     add("--side", type=parse_side, action="append", required=True, metavar="NAME=PATH[,PROPERTY=VALUE...]",
         help="a needletail binary or a Kafka distribution, and topic properties; may be repeated")
+    add("--property", action="append", default=[], metavar="NAME=VALUE",
+        help="a broker property of every side, in which {dir} is the broker's log directory; may be repeated")
     add("--client", type=Path, default=Path(".build-release/release/needletail"), help="generates every side's load")
     add("--brokers", type=int, default=3, choices=[1, 3], help="also the replication factor")
     add("--rounds", type=int, default=3)
@@ -305,6 +307,8 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"unknown shape '{unknown[0]}'; choose from {', '.join(SHAPES)}")
     if len({name for name, _, _ in options.side}) < len(options.side):
         parser.error("each --side needs a different name")
+    if not all("=" in text for text in options.property):
+        parser.error("--property needs NAME=VALUE")
     if options.rounds < 1 or options.backlog_mib < 1:
         parser.error("--rounds and --backlog-mib must be at least 1")
     if not options.client.is_file():
@@ -316,6 +320,7 @@ def parse_options() -> argparse.Namespace:
 def main() -> int:
     options = parse_options()
     properties = {"log.retention.check.interval.ms": "5000"} if "retention" in options.shapes else {}
+    properties |= dict(text.split("=", 1) for text in options.property)
     has_failed = False
     with tempfile.TemporaryDirectory(dir=options.directory) as root, ExitStack() as stack:
         sides: list[Side] = []
