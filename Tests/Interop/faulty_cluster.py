@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import netns
+from broker import eventually
 from cluster import CLIENT_LOG, Cluster
 from ensemble import NeedletailServer
 
@@ -27,15 +28,17 @@ FAULT_LIBRARY = r"""
 
 #define FIND_REAL(name) static __typeof__(name) *real; if (!real) real = dlsym(RTLD_NEXT, #name)
 
-static volatile struct { int fsync_ms, clock_seconds, writes_hang, threads_fail; } none, *fault = &none;
+static volatile struct { int fsync_ms, clock_seconds, writes_hang, threads_fail, stalls; } none, *fault = &none;
 
 __attribute__((constructor)) static void map_faults(void) {
-    fault = mmap(NULL, sizeof none, PROT_READ, MAP_SHARED, open(getenv("FAULT_FILE"), O_RDONLY | O_CLOEXEC), 0);
+    fault = mmap(NULL, sizeof none, PROT_READ | PROT_WRITE, MAP_SHARED,
+                 open(getenv("FAULT_FILE"), O_RDWR | O_CLOEXEC), 0);
     if (fault == MAP_FAILED) abort();
 }
 
 static void stall(void) {
     int ms;
+    if (fault->fsync_ms) fault->stalls++;
     while ((ms = fault->fsync_ms) < 0) poll(NULL, 0, 20);
     if (ms > 0) poll(NULL, 0, ms);
 }
@@ -84,7 +87,7 @@ class FaultyCluster(Cluster):
         self._cleanup = ExitStack()
         self._cleanup.callback(self._network.close)
         for server, address, prefix in zip(self.servers, self._network.addresses, self._network.prefixes, strict=True):
-            (server.directory / "faults").write_bytes(bytes(16))
+            (server.directory / "faults").write_bytes(bytes(20))
             server.host = address
             server.prefix = [*prefix, "env", f"LD_PRELOAD={library}", f"FAULT_FILE={server.directory / 'faults'}"]
         self.change_ports()
@@ -147,6 +150,13 @@ class FaultyCluster(Cluster):
 
     def shift_clock(self, server: NeedletailServer, seconds: int) -> None:
         self._set_fault(server, clock_seconds=seconds)
+
+    def wait_for_stalled_fsync(self, server: NeedletailServer) -> None:
+        """Proves that an fsync has hung or been delayed."""
+        eventually(lambda: any((server.directory / "faults").read_bytes()[16:]), 30, what="a stalled fsync")
+
+    def wait_for_dropped_packet(self) -> None:
+        self._network.wait_for_dropped_packet()
 
     def heal(self) -> None:
         self._network.heal()

@@ -133,9 +133,14 @@ def bomb(codec: int, unpacked: int) -> bytes:
     return bytes(builder.build())
 
 
-def test_bombs_in_every_codec(watched):
+@pytest.fixture(scope="module")
+def bombs():
+    """Built before the bystander starts: copying so much holds Python's global lock, and would stall its thread."""
     # gzip, snappy, lz4, zstd: as much as a batch of a megabyte unpacks to.
-    bombs = [bomb(codec, size) for codec, size in ((1, 120 * MIB), (2, 16 * MIB), (3, 120 * MIB), (4, 120 * MIB))]
+    return [bomb(codec, size) for codec, size in ((1, 120 * MIB), (2, 16 * MIB), (3, 120 * MIB), (4, 120 * MIB))]
+
+
+def test_bombs_in_every_codec(bombs, watched):
     small = bomb(1, 900_000)
 
     def attack(number: int):

@@ -109,6 +109,7 @@ def test_a_waiter_on_a_broker_with_a_hung_fsync_gets_a_released_lock(cluster):
             holder.set("/lock", b"")
         held.release()
         try:
+            cluster.wait_for_stalled_fsync(victim)
             eventually(lambda: wanted.is_acquired, RECOVERY_SECONDS, what="the lock")
         finally:
             cluster.heal()
@@ -126,8 +127,10 @@ def test_a_leader_whose_writes_hang_loses_its_producer(unstarted, has_metadata_d
     with RecordWriter(cluster, "t") as writer:
         cluster.hang_writes(victim)
         writer.wait_for_writes(RECOVERY_SECONDS)
+        assert cluster.topics(controller)["t"][0].leader != victim.number
         if has_metadata_directory:
-            assert not logged(victim, "is blocked")
+            # The metadata directory hangs too, and with it the quorum loop.
+            assert logged(victim, "is blocked") == logged(victim, "is blocked", "thread=quorum")
         else:
             eventually(lambda: logged(victim, "is blocked"), RECOVERY_SECONDS, what="the watchdog")
         cluster.heal()
@@ -188,6 +191,7 @@ def test_a_consumer_leaves_the_follower_in_its_rack_when_that_leaves_the_isr(clu
         cluster.block_kafka_port(other, senders=[victim])
         cluster.write("t", {0: [b"after"]})
         assert consumer.poll(RECOVERY_SECONDS).value() == b"after"
+        cluster.wait_for_dropped_packet()
 
 
 @pytest.mark.parametrize("limit", [{"max.connections": 60}, {"max.connection.creation.rate": 5}], ids=["count", "rate"])
@@ -217,6 +221,7 @@ def test_a_controller_is_elected_while_all_disks_are_slow(cluster):
             cluster.slow_fsync(server, 300)
         controller.kill()
         writer.wait_for_writes(RECOVERY_SECONDS)
+        cluster.wait_for_stalled_fsync(one)
         cluster.heal()
     assert writer.lost_records() == 0 and not writer.errors
 
@@ -275,6 +280,7 @@ def test_a_delayed_commit_marker_does_not_commit_the_next_transaction(cluster):
     blocked = time.monotonic()
     producer.commit_transaction(RECOVERY_SECONDS)
     time.sleep(3.6)
+    cluster.wait_for_dropped_packet()
     cluster.heal()
     write(b"aborted")
     time.sleep(max(0, blocked + 8 - time.monotonic()))
