@@ -146,6 +146,7 @@ struct CompactionTests {
                 try log.syncAll(checkpoint: true)
                 disk.fail(operation, with: reason, after: after)
                 _ = try? compact(log, now: 1)
+                if after == 0 { #expect(disk.hasFailed) }
                 disk.fail(operation, with: reason, after: .max)
                 #expect(Dictionary(try read(log).map { ($0.key, $0.value) }) { $1 } == expected, "\(operation) \(after)")
                 // No fsync succeeds after one that failed.

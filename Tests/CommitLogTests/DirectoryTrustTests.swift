@@ -25,7 +25,7 @@ struct DirectoryTrustTests {
     }
 
     /// One fsynced record and six journaled ones, then a crash.
-    private func writeAndCrash() throws {
+    private func writeAndCrash(hasRecoveryPoint: Bool = false) throws {
         let (home, begun) = try start(disk, id: 1)
         let journal = try #require(begun)
         let log = try Log.create(
@@ -34,6 +34,11 @@ struct DirectoryTrustTests {
         try log.append(batch())
         try log.syncAll()
         try home.checkpoints.noteInPlace([(partition, topicID)])
+        if hasRecoveryPoint {
+            try log.makeDurable()
+            try home.checkpoints.note(
+                [(partition, topicID, LogMarks(log, highWatermark: 1))], seenAfter: home.checkpoints.cuts)
+        }
         let growth = try #require(journal.nextGrowth())
         try disk.write([growth.bytes], to: growth.file, at: growth.position)
         journal.grew(by: growth)
@@ -84,6 +89,21 @@ struct DirectoryTrustTests {
         #expect(home.hasUnreportedLoss)
         try home.clearUnreportedLoss()
         #expect(try !start(disk, id: 4).home.hasUnreportedLoss)
+    }
+
+    @Test(arguments: [0, 5]) func `zeros that a replay leaves in a shortened segment are corruption`(
+        lost: Int
+    ) throws {
+        try writeAndCrash(hasRecoveryPoint: true)
+        let bytes = try #require(disk.bytes(of: path(0)))
+        disk.setBytes(Array(bytes[..<(batch().count - lost)]), of: path(0))
+        let home = try start(disk, id: 2).home
+        let opened = try? Log.open(
+            disk: disk, checkpoints: home.checkpoints, topicPartition: partition, topicID: topicID,
+            config: LogConfig(),
+            start: home.recoveryStart(of: partition, topicID), now: 0)
+        #expect(disk.bytes(of: path(0))?.count == bytes.count)
+        #expect(opened?.0.endOffset == (lost == 0 ? 7 : nil))
     }
 
     @Test(arguments: [4096, 8192, 16384, 20000, 28672])

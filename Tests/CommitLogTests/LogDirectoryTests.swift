@@ -92,8 +92,10 @@ struct LogDirectoryTests {
         let opened = try LogDirectory.open(disk, identity: identity)
         try opened.checkpoints.close([(partition, topicID, LogMarks(recoveryPoint: 1))])
         let failing: [DiskOperation] = [.write, .sync, .rename]
-        disk.fail(failing[Int(seed) % 3], with: .io(5), after: seed % 2 == 0 ? 0 : 1)
+        // There is one write and one rename, but the file and then its directory are fsynced.
+        disk.fail(failing[Int(seed) % 3], with: .io(5), after: seed % 6 == 1 ? 1 : 0)
         try? LogDirectory.open(disk, identity: identity).checkpoints.close([(partition, topicID, LogMarks(recoveryPoint: 2))])
+        #expect(disk.hasFailed)
         disk.crash(.power, using: &generator)
         let again = try LogDirectory.open(disk, identity: identity).checkpoints.marks(of: partition, topicID)
         #expect(again.recoveryPoint == 1 || again.recoveryPoint == 2)

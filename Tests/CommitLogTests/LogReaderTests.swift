@@ -67,6 +67,7 @@ struct LogReaderTests {
             let result = Result { try log.append(all: (0..<30).map { _ in batch(size: 100) }, epoch: LeaderEpoch(Int32(round / 3))) }
             #expect(log.endOffset == ((try? result.get()) == nil ? before : before + 30))
             #expect(reader.endOffset == log.endOffset)
+            if round % 20 == 4 { #expect(disk.disk.hasFailed) }
             disk.disk.clearFaults()
             ends.withLock { $0 = [log.endOffset, log.endOffset + -10] }
             if round % 7 == 6 { try log.truncate(to: log.endOffset + -10, now: 0) }

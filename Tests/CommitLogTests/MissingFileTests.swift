@@ -119,6 +119,7 @@ struct MissingFileTests {
         let stored = try StoredPartition(disk)
         disk.fail(.write, with: .noSpace, times: 100)
         try stored.log.deleteRecords(before: 8, now: 0)
+        #expect(disk.hasFailed)
         disk.crash()
         #expect(try StoredPartition(disk).log.startOffset == 8)
     }
@@ -129,6 +130,7 @@ struct MissingFileTests {
         // The first write lowers the checkpoint, in preallocated space.
         disk.fail(.write, with: .noSpace, after: 1, times: 100)
         try stored.log.truncate(to: 2, now: 0)
+        #expect(disk.hasFailed)
         disk.clearFaults()
         try stored.checkpoint()
         disk.crash()
@@ -140,6 +142,7 @@ struct MissingFileTests {
         let stored = try StoredPartition(disk)
         disk.fail(.open, with: .tooManyOpenFiles, times: 3)
         try stored.log.truncate(to: 8, now: 0)
+        #expect(disk.hasFailed)
         try stored.append(1)
         #expect(try stored.log.headers().count == 9)
     }
@@ -150,6 +153,8 @@ struct MissingFileTests {
         var generator = SeededGenerator(seed: seed)
         let disk = SimulatedDisk()
         let compacts = seed % 3 != 0
+        var stops = 0
+        defer { #expect(stops > 0) }
         for _ in 0..<8 {
             disk.stop(after: Int.random(in: 0..<700, using: &generator))
             do {
@@ -160,6 +165,7 @@ struct MissingFileTests {
             } catch {
                 if case LogError.corrupted = error { throw error }
                 guard disk.hasStopped else { throw error }
+                stops += 1
             }
             disk.crash(Bool.random(using: &generator) ? .power : .process, using: &generator)
         }

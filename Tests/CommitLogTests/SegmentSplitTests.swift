@@ -91,6 +91,7 @@ struct SegmentSplitTests {
             try fill(stored)
             disk.fail(operation, with: .noSpace, after: skipped)
             _ = try? compact(stored.log)
+            if skipped == 0 { #expect(disk.hasFailed) }
             disk.clearFaults()
             try expectAllRecords(in: stored.log)
             disk.crash()

@@ -48,6 +48,7 @@ struct SegmentTailTests {
             case 3, 4:
                 disk.cutNextWrite(after: Int.random(in: 0..<500, using: &random))
                 let isAppended = (try? log.append(all: batches, budget: step % 2 == 0 ? budget : nil)) != nil
+                #expect(disk.hasFailed || step % 2 == 0, "only the tail takes an append without a write")
                 disk.clearFaults()
                 if isAppended { try model.append(all: batches) }
             case let kind:

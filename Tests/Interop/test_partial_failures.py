@@ -174,6 +174,7 @@ def test_a_leader_without_file_descriptors_loses_its_producer(cluster):
         try:
             time.sleep(2)  # Until it has closed its cached files.
             writer.wait_for_writes(RECOVERY_SECONDS)
+            eventually(lambda: logged(victim, "file descriptors"), RECOVERY_SECONDS, what="the shortage")
         finally:
             resource.prlimit(victim.pid, resource.RLIMIT_NOFILE, limits)
     assert writer.lost_records() == 0 and not writer.errors

@@ -26,6 +26,7 @@ struct DiskFaults {
     var hasFailedWriteBack = false
     /// Bytes that can still be written before the disk is full.
     var spaceLeft: Int64?
+    var firedCount: Int = 0
 
     mutating func take(_ operation: DiskOperation, _ path: String) -> DiskError.Reason? {
         guard var fault = planned[operation], path.hasSuffix(fault.suffix) else { return nil }
@@ -35,6 +36,7 @@ struct DiskFaults {
             return nil
         }
         fault.times -= 1
+        firedCount += 1
         planned[operation] = fault.times > 0 ? fault : nil
         return fault.error
     }

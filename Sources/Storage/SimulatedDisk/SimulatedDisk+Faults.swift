@@ -36,6 +36,9 @@ extension SimulatedDisk {
     /// It came to that.
     package var hasStopped: Bool { peek { $0.faults.hasStopped } }
 
+    /// Whether `fail` or `cutNextWrite` has failed an operation since the last `crash` or `clearFaults`.
+    package var hasFailed: Bool { peek { $0.faults.firedCount > 0 } }
+
     /// The next write lands its first `count` bytes, then throws.
     package func cutNextWrite(after count: Int) { peek { $0.faults.shortWrite = count } }
 
@@ -55,7 +58,10 @@ extension SimulatedDisk {
 
     /// Reads of this file fail with EIO, also after a crash, but not those of a later file with its name.
     package func makeUnreadable(_ path: String) {
-        peek { state in if let inode = state.names.inode(of: path) { state.files[inode]!.isUnreadable = true } }
+        peek { state in
+            guard let inode = state.names.inode(of: path) else { invariantFailed("no file \(path) to make unreadable") }
+            state.files[inode]!.isUnreadable = true
+        }
     }
 
     package func makeAllReadable() { peek { state in for inode in state.files.keys { state.files[inode]!.isUnreadable = false } } }
@@ -70,7 +76,7 @@ extension SimulatedDisk {
     /// Flips bits on the medium.
     package func corrupt(_ path: String, at position: Int, mask: UInt8 = 0x01) {
         peek { state in
-            guard let inode = state.names.inode(of: path) else { return }
+            guard let inode = state.names.inode(of: path) else { invariantFailed("no file \(path) to corrupt") }
             state.files[inode]!.corrupt(at: position, mask: mask)
         }
     }

@@ -182,6 +182,7 @@ extension SimulatedDisk {
             var failure: DiskError?
             if let short = state.faults.shortWrite {
                 state.faults.shortWrite = nil
+                state.faults.firedCount += 1
                 allowed = min(allowed, short)
                 failure = DiskError(.io(5), "write", path)
             }

@@ -128,4 +128,14 @@ struct FailingDiskTests {
         harness.pass(seconds: 3)
         #expect(try harness.replica(of: "t").reader?.startOffset == 5)
     }
+
+    @Test func `new partitions avoid a directory that may be the mount point of a missing volume`() throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk()
+        harness.stop()
+        harness.disks[1].wipe()
+        try harness.restart()
+        try #require(harness.replica(of: "t").offlineReason != nil)
+        try harness.createTopic("new", partitions: 4)
+        #expect((0..<4).allSatisfy { harness.disks[0].exists("new-\($0)") })
+    }
 }

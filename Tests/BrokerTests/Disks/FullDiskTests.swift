@@ -90,4 +90,54 @@ struct FullDiskTests {
         #expect(try harness.replica(of: "t").reader?.startOffset.value == Int64(1000 * layout.segments))
         #expect(try harness.produce(1, to: "t").baseOffset == Int64(1000 * layout.segments))
     }
+
+    @Test func `a start on a full disk releases the reserve that is kept for it`() throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk([:], Self.smallLimits)
+        let disk = harness.disks[1]
+        #expect(try harness.produce(5, to: "t").errorCode == 0)
+        harness.stop()
+        // Another program has taken what the running broker gave back.
+        try disk.remove(ReservedSpace.fileName)
+        try disk.syncAll()
+        disk.setCapacity(disk.usedBytes)
+        let reserved = disk.reservedBytes
+        try harness.restart()
+        #expect(disk.reservedBytes < reserved / 2)
+        #expect(try harness.intactRecords(in: "t") == 5)
+    }
+
+    @Test(arguments: [true, false])
+    func `a corrupt replica's files are kept on a full disk`(hasReserve: Bool) throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk([:], Self.smallLimits)
+        let (disk, provisioner) = (harness.disks[1], harness.control.services.provisioner)
+        #expect(try harness.produce(5, to: "t").errorCode == 0)
+        harness.pass(seconds: 5)
+        let records = try #require(disk.bytes(of: "t-0/00000000000000000000.log"))
+        let partition = try harness.replica(of: "t")
+        let topic = try #require(harness.control.services.topics[partition.topicID])
+        _ = partition.takeOffline("its log is corrupt")
+        if !hasReserve { disk.fail(.rename, with: .noSpace, times: .max) }
+        disk.setCapacity(disk.usedBytes)
+        provisioner.enqueue(.saveCorrupt, 0, of: topic, in: 1)
+        provisioner.createLog(0, of: topic, in: 1)
+        provisioner.start()
+        harness.settle()
+        let kept = disk.paths.filter { disk.bytes(of: $0) == records }
+        #expect(!records.isEmpty && kept.map { $0.contains("-truncated/") } == [hasReserve])
+        if hasReserve { return }
+
+        disk.clearFaults()
+        disk.setCapacity(1 << 40)
+        harness.pass(seconds: 30)
+        #expect(try harness.replica(of: "t").offlineReason == nil)
+        #expect(disk.paths.filter { disk.bytes(of: $0) == records }.map { $0.contains("-stray/") } == [true])
+    }
+
+    @Test(arguments: [false, true])
+    func `a directory does not keep a deleted partition for its preallocation`(isDeleted: Bool) throws {
+        let harness = try BrokerHarness.withTopicOnSecondDisk(["preallocate": "true"], Self.smallLimits)
+        #expect(try harness.produce(1, to: "t").errorCode == 0)
+        if isDeleted { #expect(try harness.deleteTopic("t").errorCode == 0) }
+        #expect(try harness.broker.disks[1].preallocations.releaseAll() == !isDeleted)
+    }
 }

@@ -96,7 +96,7 @@ struct QuorumStorageTests {
 
     @Test func `what is owed is known to the next start, wherever this one failed`() throws {
         var failures = 0
-        for fault in [DiskOperation.sync, .truncate, .write, .remove, .rename] {
+        for fault in [DiskOperation.sync, .truncate, .write, .rename] {
             for count in 0..<6 {
                 let one = QuorumStorageTests()
                 let log = try one.open().log
@@ -105,6 +105,7 @@ struct QuorumStorageTests {
                 one.disk.corrupt(path, at: Int(log.sizeBytes) / 6 + 70)
                 one.disk.fail(fault, with: .io(5), after: count)
                 do { _ = try one.open() } catch { failures += 1 }
+                if count == 0 { #expect(one.disk.hasFailed, "\(fault)") }
                 one.disk.clearFaults()
                 one.disk.crash()
                 #expect(
@@ -297,6 +298,7 @@ struct QuorumStorageTests {
                 let copy = disk.copy()
                 copy.fail(operation, with: .io(5), after: after)
                 if (try? open(on: copy)) == nil { failures += 1 }
+                if after == 0 { #expect(copy.hasFailed, "\(operation)") }
                 copy.clearFaults()
                 copy.crash()
                 let found = try open(on: copy)

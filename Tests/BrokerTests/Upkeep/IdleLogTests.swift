@@ -74,6 +74,7 @@ struct IdleLogTests {
         #expect(try harness.produce(3, to: "orders").errorCode == 0)
         harness.disks[0].fail(.write, with: .noSpace, times: 3)
         harness.advance(milliseconds: 5000)
+        #expect(harness.disks[0].hasFailed)
         harness.disks[0].clearFaults()
         for _ in 0..<12 { harness.advance(milliseconds: 1000) }
         let partition = try #require(harness.broker.topology.current().byName["orders"]?.partition(0))

@@ -35,7 +35,7 @@ struct LogMoveFailureTests {
     @Test func `a log that returns to a full disk is fsynced`() throws {
         source.fail(.open, with: .noSpace, times: .max)
         move(to: 0)
-        #expect(location == "source")
+        #expect(source.hasFailed && location == "source")
         #expect(try harness.control.loop.upkeep.partition(key)?.withLog { log, _ in log.syncedOffset } == 3)
     }
 
@@ -55,5 +55,27 @@ struct LogMoveFailureTests {
         move(to: 0)
         #expect(location == "destination")
         #expect(try harness.endOffset("t") == 3)
+    }
+
+    @Test(arguments: [false, true])
+    func `a move that hangs in its last step leaves the ISR to the other replicas`(hasPeer: Bool) throws {
+        let loop = harness.control.loop
+        let partition = try #require(loop.upkeep.partition(key))
+        harness.queueMove(of: key, to: 0)
+        while partition.offlineReason == nil, harness.step() {}
+        harness.holdsWork = true
+        harness.settle()
+        try #require(harness.heldWork.contains { $0.work is LogMove } && partition.offlineReason != nil)
+        var change = PartitionChange(partitionEpoch: 9)
+        (change.replicas, change.directories, change.isr) = (
+            [1, 2], [.zero, .zero], hasPeer ? [1, 2] : [1]
+        )
+        loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
+        loop.timers.fire(at: loop.now.adding(milliseconds: 3000))
+        var reported: [UUID128] = []
+        for case .post(.quorum(.request(.command(_, let command)))) in harness.control.takeOutbound() {
+            if case .setDirectories(_, _, let places) = command { reported += places.map(\.directory) }
+        }
+        #expect(reported == (hasPeer ? [ReplicaDirectory.lost] : []))
     }
 }

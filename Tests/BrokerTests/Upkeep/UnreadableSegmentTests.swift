@@ -29,7 +29,7 @@ struct UnreadableSegmentTests {
         let scrub = LogScrub([partition])
         while scrub.step() {}
         control.services.scrubber.stepEnded(scrub)
-        #expect(partition.isLed == !hasPeer)
+        #expect(harness.disks[0].hasFailed && partition.isLed == !hasPeer)
     }
 
     @Test func `a segment that could not be sent is scrubbed at once`() throws {

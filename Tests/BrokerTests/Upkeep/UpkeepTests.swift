@@ -290,8 +290,8 @@ import Vocabulary
         let facts = [MetadataRecord.configSet(resource, name: "k", value: String(repeating: "x", count: 2 << 20))]
         let entry = QuorumEntry.transaction(QuorumTransaction(metadata: facts))
         _ = try log.append([(entry.encode(), 0)], term: 1)
-        disk.limitSpace(to: 0)
-        #expect(try log.takeSync(now: Instant(nanoseconds: 0)) != nil)
+        disk.fail(.write, with: .noSpace, times: .max)
+        #expect(try log.takeSync(now: Instant(nanoseconds: 0)) != nil && disk.hasFailed)
     }
 
     @Test(arguments: [0, 1 << 30, Int64.max]) func `thresholds may be as high as they like`(bytes: Int64) {
