@@ -121,9 +121,10 @@ package final class Cluster {
         switch happening {
         case .turn(let broker, let life, let loop):
             let node = node(broker)
+            let version = node.topologyVersion
             node.takeTurn(life: life, loop: loop)
             access?.checker.observe(node)
-            if let offset = node.topology?.image.lastOffset, offset > newestMetadata {
+            if node.topologyVersion != version, let offset = node.topology?.image.lastOffset, offset > newestMetadata {
                 newestMetadata = offset
                 partitionChecker.look(at: nodes, world: world)
             }

@@ -67,6 +67,8 @@ package final class SimulatedNode {
 
     /// The partitions that run there, as its loops see them.
     var topology: Topology? { hasOldHistory ? nil : booted?.topology?.current() }
+    /// Changes when `topology` does, which is expensive to copy.
+    var topologyVersion: UInt64? { hasOldHistory ? nil : booted?.topology?.currentVersion }
     var isCatchingUp: Bool { booted?.isCatchingUp() ?? true }
     var committedRecordsTruncated: UInt64 { booted?.committedRecordsTruncated() ?? 0 }
     var id: BrokerID { BrokerID(Int32(number)) }
