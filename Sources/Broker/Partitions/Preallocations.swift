@@ -58,12 +58,16 @@ package final class Preallocations: Sendable {
     package func releaseAll() throws(DiskError) -> Bool {
         space?.limitPreallocation(to: 0)
         let partitions = holders.withLock { Array($0.values) }.sorted { $0.id < $1.id }
-        for partition in partitions {
-            try partition.withFiles { files throws(DiskError) in
-                if partition.offlineReason == nil { try files.log?.releasePreallocation() }
-                remove(partition, &files)
+        // The blocks of the others may be what the failing one needs.
+        let results = partitions.map { partition in
+            Result { () throws(DiskError) in
+                try partition.withFiles { files throws(DiskError) in
+                    if partition.offlineReason == nil { try files.log?.releasePreallocation() }
+                    remove(partition, &files)
+                }
             }
         }
+        for result in results { try result.get() }
         return !partitions.isEmpty
     }
 }

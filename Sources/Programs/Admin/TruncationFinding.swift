@@ -17,7 +17,9 @@ enum TruncationFinding {
                 message:
                     "Broker \(id) truncated records that may have been acknowledged, and saved them in \(paths).",
                 remedy: "On that broker's host, run 'needletail log replay DIRECTORY' to produce them again, "
-                    + "or 'needletail log dismiss DIRECTORY' to give them up.")
+                    + "or 'needletail log dismiss DIRECTORY' to give them up. A directory with a "
+                    + "partition.metadata file is a whole corrupt replica: first read 'Corrupt replicas' in the manual."
+            )
         }
     }
 }

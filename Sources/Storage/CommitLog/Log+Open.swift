@@ -17,7 +17,7 @@ extension Log {
             try disk.createDirectory(log.directory)
             // Never over a log that is there: that one is to be opened.
             let names = try disk.list(log.directory).map(\.name)
-            if let found = names.first(where: { $0.hasSuffix(".log") }) {
+            for found in names where found.hasSuffix(".log") {
                 let path = log.directory + "/" + found
                 let file = try disk.open(path, .existing)
                 defer { disk.close(file) }

@@ -68,19 +68,28 @@ extension LogDirectory {
         }
     }
 
-    /// Renames a corrupt replica's directory like a saved tail, which stays for `log.truncated.retention.ms`.
-    /// Without space for the rename it stays in place, because it may hold the only intact copy of some records.
-    package func saveCorrupt(_ partition: TopicPartition, now: Timestamp) throws(DiskError) {
+    /// Renames a corrupt replica's directory like an unresolved saved tail, because it may hold the only intact copy of some
+    /// records. Without space for that, it stays in place.
+    package func saveCorrupt(_ partition: TopicPartition, topicID: TopicID, now: Timestamp) throws(DiskError) {
         var savedAt = now.milliseconds
         while disk.exists(SavedTails.name(partition, from: 0, savedAt: savedAt)) { savedAt += 1 }
         let name = SavedTails.name(partition, from: 0, savedAt: savedAt)
-        do { try disk.rename("\(partition)", to: name) } catch {
-            guard error.reason == .noSpace else { throw error }
-            try checkpoints.space.releaseReserve()
+        let replica =
+            (try? SavedReplica(reading: "\(partition)", of: topicID, on: disk)) ?? SavedReplica(topicID: topicID, lastEpoch: .unknown, endOffset: nil)
+        func save() throws(DiskError) {
+            let marker = try disk.writeWhole("\(partition)/\(SavedTails.unresolvedMarker)", replica.encode())
+            defer { disk.close(marker) }
+            try disk.sync(.file(marker))
+            try disk.sync(.directory("\(partition)"))
             try disk.rename("\(partition)", to: name)
         }
+        do { try save() } catch {
+            guard error.reason == .noSpace else { throw error }
+            try checkpoints.space.releaseReserve()
+            try save()
+        }
+        checkpoints.savedTails.add(name, .unresolved, replica: replica)
         try disk.sync(.directory(""))
-        checkpoints.savedTails.add(name, .unknown)
     }
 
     /// Sets a directory aside that belongs to no topic known to the cluster. It is never deleted by us: what the

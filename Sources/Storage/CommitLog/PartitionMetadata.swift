@@ -1,9 +1,9 @@
-import Vocabulary
+package import Vocabulary
 
 /// Kafka's `partition.metadata`: `version: 0` and `topic_id: ...` (KIP-516).
 ///
 /// A third line, which Kafka and older releases ignore, tells the partitions of one topic apart.
-enum PartitionMetadata {
+package enum PartitionMetadata {
     private static let partitionKey: String = "partition: "
 
     static func encode(_ topicID: TopicID, partition: Int32?) -> [UInt8] {
@@ -18,7 +18,7 @@ enum PartitionMetadata {
             .first { $0.hasPrefix(partitionKey) }.flatMap { Int32($0.dropFirst(partitionKey.count)) }
     }
 
-    static func decode(_ bytes: [UInt8]) -> TopicID? {
+    package static func decode(_ bytes: [UInt8]) -> TopicID? {
         guard let text = String(validating: bytes, as: UTF8.self) else { return nil }
         for line in text.split(separator: "\n") where line.hasPrefix("topic_id: ") {
             return TopicID(String(line.dropFirst(10)))

@@ -11,16 +11,19 @@ package final class SavedTails: Sendable {
         case unresolved
         /// It holds uncommitted records, or the operator has resolved it.
         case expendable
-        /// An earlier release saved it, without recording which of these it is.
+        /// It is a resolved replica, or an earlier release saved it without recording which of these it is.
         case unknown
     }
 
     private struct Tail {
         let savedAt: Int64
         var state: State
+        /// Set for an unresolved corrupt replica, which its new copy normally resolves.
+        var replica: SavedReplica?
+        var needsOperator: Bool = false
     }
 
-    /// An empty file in the directory of an unresolved tail.
+    /// A file in the directory of an unresolved tail: empty, or a `SavedReplica`.
     package static let unresolvedMarker: String = "unresolved"
     private static let suffix: String = "-truncated"
     /// Topic names are cut to this length, because a file name has at most 255 bytes.
@@ -44,9 +47,13 @@ package final class SavedTails: Sendable {
         return (topic.count < topicLengthMax ? topic : nil, partition, savedAt)
     }
 
-    func add(_ name: String, _ state: State) {
+    func add(_ name: String, _ state: State, replica: SavedReplica? = nil) {
         guard let savedAt = Self.parse(name)?.savedAt else { return }
-        tails.withLock { $0[name] = Tail(savedAt: savedAt, state: state) }
+        tails.withLock {
+            $0[name] = Tail(
+                savedAt: savedAt, state: state, replica: replica,
+                needsOperator: $0[name]?.needsOperator ?? false)
+        }
     }
 
     /// Reads a tail's state, or forgets the tail if its directory is gone. Ignores other names. Waits for the disk.
@@ -55,7 +62,10 @@ package final class SavedTails: Sendable {
         do throws(DiskError) {
             let files = try disk.list(name).map(\.name)
             let resolved: State = files.contains(SavedTailOrigin.fileName) ? .expendable : .unknown
-            add(name, files.contains(Self.unresolvedMarker) ? .unresolved : resolved)
+            guard let marker = try disk.readWhole(name + "/" + Self.unresolvedMarker) else {
+                return add(name, resolved)
+            }
+            add(name, .unresolved, replica: SavedReplica.decode(marker))
         } catch {
             // A read error must not release the records for deletion.
             guard error.reason == .notFound else { return add(name, .unresolved) }
@@ -65,9 +75,28 @@ package final class SavedTails: Sendable {
 
     package var isEmpty: Bool { tails.withLock { $0.isEmpty } }
 
-    /// Sorted by name.
+    /// Those that wait for the operator, sorted by name.
     package var unresolved: [String] {
-        tails.withLock { $0.compactMap { $1.state == .unresolved ? $0 : nil } }.sorted()
+        tails.withLock {
+            $0.compactMap { $1.state == .unresolved && ($1.replica == nil || $1.needsOperator) ? $0 : nil }
+        }.sorted()
+    }
+
+    /// The unresolved corrupt replicas, sorted by name.
+    package var replicas: [(name: String, replica: SavedReplica)] {
+        tails.withLock { $0.compactMap { name, tail in tail.replica.map { (name, $0) } } }.sorted {
+            $0.0 < $1.0
+        }
+    }
+
+    /// Whether a corrupt replica counts as `unresolved`.
+    /// - Returns: whether that has changed.
+    package func setNeedsOperator(_ name: String, _ isNeeded: Bool) -> Bool {
+        tails.withLock { tails in
+            guard tails[name]?.needsOperator == !isNeeded else { return false }
+            tails[name]?.needsOperator = isNeeded
+            return true
+        }
     }
 
     /// Forgets the tails that are at least `retentionMs` old, except unresolved ones.

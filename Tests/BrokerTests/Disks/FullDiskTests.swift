@@ -130,7 +130,8 @@ struct FullDiskTests {
         disk.setCapacity(1 << 40)
         harness.pass(seconds: 30)
         #expect(try harness.replica(of: "t").offlineReason == nil)
-        #expect(disk.paths.filter { disk.bytes(of: $0) == records }.map { $0.contains("-stray/") } == [true])
+        #expect(
+            disk.paths.filter { disk.bytes(of: $0) == records }.map { $0.contains("-truncated/") } == [true])
     }
 
     @Test(arguments: [false, true])

@@ -52,4 +52,21 @@ struct CorruptLeaderTests {
         loop.timers.fire(at: loop.now.adding(milliseconds: 2000))
         #expect((partition.offlineReason == nil) == hasOtherLeft)
     }
+
+    @Test func `a corrupt follower is given up once the ISR is complete again`() throws {
+        let harness = try BrokerHarness()
+        let loop = harness.control.loop
+        let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
+        let partition = try #require(loop.upkeep.partition(key))
+        for (epoch, isr): (Int32, [BrokerID]) in [(1, [1, 2]), (2, [1, 2, 3])] {
+            var change = PartitionChange(partitionEpoch: epoch)
+            (change.replicas, change.directories, change.isr, change.leader) = (
+                [1, 2, 3], [.zero, .zero, .zero], isr, 2
+            )
+            loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
+            if epoch == 1 { harness.control.services.losses.replaceCorrupt(partition) }
+            harness.pass(seconds: 6)
+            #expect((partition.offlineReason == nil) == (epoch == 1))
+        }
+    }
 }

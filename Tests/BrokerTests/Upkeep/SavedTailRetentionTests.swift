@@ -26,22 +26,6 @@ struct SavedTailRetentionTests {
         #expect(!disk.exists(names[1]))
     }
 
-    @Test func `a corrupt replica's files are kept until its new copy is in sync`() throws {
-        let harness = try BrokerHarness()
-        let (loop, disk) = (harness.control.loop, harness.disks[0])
-        let key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
-        let name = "t-0.0.\(harness.now.timestamp.milliseconds - 8 * 86_400_000)-truncated"
-        disk.setBytes([1], of: name + "/00000000000000000000.log")
-        harness.broker.disks[0].savedTails?.load(name, from: disk)
-        for (epoch, isr): (Int32, [BrokerID]) in [(1, [2]), (2, [1, 2])] {
-            var change = PartitionChange(partitionEpoch: epoch)
-            (change.replicas, change.directories, change.isr) = ([1, 2], [.zero, .zero], isr)
-            loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
-            harness.pass(seconds: 3)
-            #expect(disk.exists(name) == !isr.contains(1))
-        }
-    }
-
     @Test func `an unresolved tail is reported, and kept until its marker is removed`() throws {
         let harness = try BrokerHarness { $0.diskMinFreeBytes = 1000 }
         let disk = harness.disks[0]

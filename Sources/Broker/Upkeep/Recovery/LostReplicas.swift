@@ -34,6 +34,8 @@ final class LostReplicas {
     private var corrupt: Set<TopicIDPartition> = []
     /// Their log directory was missing at the start.
     private var withoutDirectory: Set<TopicIDPartition> = []
+    /// Corrupt followers.
+    private var awaitingTurn: Set<ObjectIdentifier> = []
     private var reporter: LogReporter
 
     init(
@@ -194,25 +196,27 @@ final class LostReplicas {
     /// batches differ between replicas.
     ///
     /// All replicas can fail at once, and each would count on the others. So the leader goes first, and each follower
-    /// waits for its turn, in which nothing may have changed.
+    /// waits for a turn in which nothing has changed.
     func replaceCorrupt(_ partition: Partition) {
-        guard let state = loop.image.partitions[partition.key], isReplaceable(partition, state) else {
-            return
-        }
-        if state.leader == loop.nodeID { return giveUp(partition) }
+        guard let state = loop.image.partitions[partition.key], isOnline(partition) else { return }
+        if state.leader == loop.nodeID { return isReplaceable(partition, state) ? giveUp(partition) : () }
+        guard awaitingTurn.insert(ObjectIdentifier(partition)).inserted else { return }
         let turn = Int64(1 + (state.replicas.firstIndex(of: loop.nodeID) ?? 0))
         loop.after(ms: turn * Self.followerTurnMs) { [unowned self] in
+            awaitingTurn.remove(ObjectIdentifier(partition))
             guard loop.image.partitions[partition.key]?.partitionEpoch == state.partitionEpoch,
                 loop.broker.health.hasCurrentMetadata(at: loop.now), isReplaceable(partition, state)
-            else { return }
+            else { return replaceCorrupt(partition) }
             giveUp(partition)
         }
     }
 
+    private func isOnline(_ partition: Partition) -> Bool {
+        loop.upkeep.partition(partition.key) === partition && partition.offlineReason == nil
+    }
+
     private func isReplaceable(_ partition: Partition, _ state: PartitionState) -> Bool {
-        guard loop.upkeep.partition(partition.key) === partition, partition.offlineReason == nil,
-            !mover.isMoving(partition), state.leader != .none
-        else { return false }
+        guard isOnline(partition), !mover.isMoving(partition), state.leader != .none else { return false }
         if state.leader == loop.nodeID { return partition.isLed && state.isr.count > 1 }
         if state.isr.contains(loop.nodeID) { return state.isr.count == state.replicas.count }
         return !state.eligibleLeaders.contains(loop.nodeID)
@@ -220,9 +224,7 @@ final class LostReplicas {
 
     /// Treats a closed log that fails to open as a start would.
     func replaceUnopenable(_ partition: Partition, reason: String) {
-        guard loop.upkeep.partition(partition.key) === partition, partition.offlineReason == nil else {
-            return
-        }
+        guard isOnline(partition) else { return }
         loop.log(
             .error,
             "A closed log cannot be opened; the replica is offline, and is copied again if another one leads.",

@@ -52,7 +52,7 @@ struct DirectoryOrder: Sendable {
             case .saveCorrupt:
                 directory.checkpoints.forget(partition, topicID, mayReturn: true)
                 guard directory.disk.exists(partition.description) else { return .retired(nil) }
-                do { try directory.saveCorrupt(partition, now: now) } catch { throw .disk(error) }
+                do { try directory.saveCorrupt(partition, topicID: topicID, now: now) } catch { throw .disk(error) }
                 return .retired(nil)
             case .discard(let move):
                 move.abandon()
@@ -76,8 +76,12 @@ struct DirectoryOrder: Sendable {
             return .made(try create(), hasSetAside: false)
         } catch {
             guard case .disk(let inner) = error, inner.reason == .exists else { throw error }
-            do { try directory.markStray(partition, topicID: topicID) } catch { throw .disk(error) }
-            return .made(try create(), hasSetAside: true)
+            // A log of the same topic is a corrupt replica for whose rename there was no space.
+            let isOwn = (try? directory.topicID(of: partition)) == topicID
+            do {
+                try isOwn ? directory.saveCorrupt(partition, topicID: topicID, now: now) : directory.markStray(partition, topicID: topicID)
+            } catch { throw .disk(error) }
+            return .made(try create(), hasSetAside: !isOwn)
         }
     }
 }

@@ -253,12 +253,11 @@ final class Reconciler {
             partition.id.logFields)
         (topic.partitions[Int(partition.id.partition)], topic.isStale) = (nil, true)
         deferred.remove(partition.id.partition, of: topic.id)
-        _ = losses.takeCorrupt(partition.key)
         delete(partition, of: topic, "it was reassigned to other brokers", .notLeaderOrFollower)
     }
 
     private func delete(_ partition: Partition, of topic: RunningTopic, _ reason: String, _ code: ErrorCode) {
-        let wasReleased = mover.isReplacing(partition)
+        let (wasReleased, isCorrupt) = (mover.isReplacing(partition), losses.takeCorrupt(partition.key))
         mover.cancel(of: partition, topic)
         loop.upkeep.remove(partition)
         let (loops, wasOnline) = partition.takeOffline(reason, code)
@@ -268,9 +267,11 @@ final class Reconciler {
         else { return }
         if wasOnline || wasReleased { loop.directories[directory].partitionCount -= 1 }
         provisioner.detachLog(of: partition)
-        let task = DirectoryOrder.Task.retire(
-            delayMs: wasOnline ? topic.config.log.fileDeleteDelayMs : 0,
-            mayReturn: loop.image.topics[topic.id] != nil)
+        let topicExists = loop.image.topics[topic.id] != nil
+        let task: DirectoryOrder.Task =
+            isCorrupt && topicExists
+            ? .saveCorrupt
+            : .retire(delayMs: wasOnline ? topic.config.log.fileDeleteDelayMs : 0, mayReturn: topicExists)
         provisioner.enqueue(task, partition.id.partition, of: topic, in: directory)
     }
 }

@@ -14,6 +14,7 @@ final class LogMaintenance {
     private let isr: ISRProposer
     private let tiering: TieredStorage
     private let savedTails: SavedTailMonitor
+    private let savedReplicas: SavedReplicaMonitor
     private let roundEnded: () -> Void
 
     init(
@@ -27,6 +28,7 @@ final class LogMaintenance {
         self.isr = isr
         self.tiering = tiering
         savedTails = SavedTailMonitor(loop: loop, provisioner: provisioner)
+        savedReplicas = SavedReplicaMonitor(loop: loop)
         self.roundEnded = roundEnded
     }
 
@@ -46,6 +48,7 @@ final class LogMaintenance {
         if loop.phase == .serving {
             for directory in directories { directory.checkpoints?.keepHighWatermarks(false) }
         }
+        savedReplicas.tick()
         savedTails.tick()
         provisioner.removeDueDirectories()
     }

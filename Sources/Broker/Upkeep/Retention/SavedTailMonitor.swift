@@ -22,7 +22,6 @@ final class SavedTailMonitor {
 
     private let loop: ControlEnvironment
     private let provisioner: LogProvisioner
-    private var keptWarnings: RepeatedLine = RepeatedLine()
     /// Nil while a check runs.
     private var nextCheck: Instant? = Instant(nanoseconds: 0)
 
@@ -47,18 +46,6 @@ final class SavedTailMonitor {
         }
     }
 
-    /// Whether the directory's partition has a replica here that is not in the ISR.
-    private func isBeingCopied(_ name: String) -> Bool {
-        guard let (topic, index, _) = SavedTails.parse(name) else { return false }
-        // A long topic name is shortened in the directory's name.
-        let topics =
-            topic.map { [loop.image.topic(named: $0)].compactMap { $0 } }
-            ?? loop.image.topicsByName.filter { name.hasPrefix($0.name.prefix(180)) }
-        return topics.compactMap { loop.image.partition($0.id, index) }.contains {
-            $0.replicas.contains(loop.nodeID) && !$0.isr.contains(loop.nodeID)
-        }
-    }
-
     /// After their retention time, or as soon as their disk is full.
     private func expireTails(on disk: BrokerDisk) {
         let isFull = disk.standing == .full
@@ -66,17 +53,6 @@ final class SavedTailMonitor {
             isFull ? .min : loop.configs.integer(ofBroker: "log.truncated.retention.ms", else: 604_800_000)
         let expired = disk.savedTails?.takeExpired(retentionMs: retentionMs, now: loop.turn.now.expiryTime)
         for (name, state) in expired ?? [] {
-            if state == .unknown, isBeingCopied(name) {
-                // This lists it again.
-                loop.work.run(Check([(disk, name)]), in: .maintenance(disk)) {}
-                if let count = keptWarnings.occurred(at: loop.now) {
-                    loop.log(
-                        .warning,
-                        "Keeping a corrupt replica's files until its new copy is in sync; they may hold the only intact records.",
-                        [("log.dir", disk.disk.name), ("directory", name), ("count", "\(count)")])
-                }
-                continue
-            }
             loop.log(
                 isFull || state == .unknown ? .warning : .info, "Deleting a saved copy of truncated records.",
                 [

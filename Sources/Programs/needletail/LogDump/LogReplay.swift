@@ -123,7 +123,7 @@ struct LogReplay: ParsableCommand {
         }
         let admin = try QueueSession(connection)
         _ = try OffsetLookup(admin.session).partitions(of: [name], numbers: [directory.partition])
-        if topic == nil, let id = directory.origin?.topicID, admin.session.view.topics[name]?.id != id {
+        if topic == nil, let id = directory.topicID, admin.session.view.topics[name]?.id != id {
             throw Failure.failed(
                 "the records come from another topic named \(name), which was deleted or is in another "
                     + "cluster; pass --topic \(name) to produce them anyway")

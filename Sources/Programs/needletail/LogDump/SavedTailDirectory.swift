@@ -18,6 +18,8 @@ final class SavedTailDirectory {
     let hasCorruptOrigin: Bool
     /// Nil if neither the origin nor the directory's name has it.
     let topic: String?
+    /// Nil if an earlier release saved the records.
+    let topicID: TopicID?
     let partition: Int32
     private var lockDescriptor: Int32 = -1
 
@@ -41,6 +43,7 @@ final class SavedTailDirectory {
         self.origin = origin
         self.partition = partition
         hasCorruptOrigin = origin == nil && names.contains(SavedTailOrigin.fileName)
+        topicID = origin?.topicID ?? readBytes(path + "/partition.metadata").flatMap(PartitionMetadata.decode)
         topic = origin?.partition.topic ?? named?.topic
         segmentPaths = names.filter { $0.hasSuffix(".log") && segmentBase($0) != nil }.sorted().map {
             path + "/" + $0

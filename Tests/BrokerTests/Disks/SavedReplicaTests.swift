@@ -1,0 +1,115 @@
+import CommitLog
+import Messages
+import Metadata
+import Ports
+import SimulatedDisk
+import Testing
+import Vocabulary
+
+@testable import Loops
+@testable import Partitions
+@testable import Upkeep
+
+/// Partition t-0 has five records of epoch 0, and stands for the new copy. The saved directory is past its retention.
+struct SavedReplicaTests {
+    private let harness: BrokerHarness
+    private let key: TopicIDPartition
+    private let name: String
+    private var disk: SimulatedDisk { harness.disks[0] }
+
+    init() throws {
+        harness = try BrokerHarness { ($0.diskMinFreeBytes, $0.diskThrottleFreeBytes) = (1000, 1000) }
+        key = TopicIDPartition(topic: try harness.createTopic("t").topicId, partition: 0)
+        name = "t-0.0.\(harness.now.timestamp.milliseconds - 8 * 86_400_000)-truncated"
+        #expect(try harness.produce(5, to: "t").errorCode == 0)
+    }
+
+    private func segment(_ base: Int) -> String { "\(name)/0000000000000000000\(base).log" }
+
+    private func save(endOffset: Offset?) {
+        let saved = SavedReplica(topicID: key.topic, lastEpoch: 0, endOffset: endOffset)
+        for base in [0, 3, 6] { disk.setBytes([UInt8](repeating: 1, count: 100_000), of: segment(base)) }
+        disk.setBytes(saved.encode(), of: name + "/unresolved")
+        harness.broker.disks[0].savedTails?.load(name, from: disk)
+    }
+
+    private func change(replicas: [BrokerID] = [1, 2], isr: [BrokerID], isUnclean: Bool = false) {
+        let loop = harness.control.loop
+        var change = PartitionChange(partitionEpoch: (loop.image.partitions[key]?.partitionEpoch ?? 0) + 1)
+        (change.replicas, change.directories, change.isr) = (replicas, replicas.map { _ in .zero }, isr)
+        if isUnclean { change.uncleanEpoch = 1 }
+        loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
+    }
+
+    private var isReported: Bool { harness.broker.disks[0].unresolvedTails == [name] }
+
+    @Test func `it is kept until the new copy is in sync, and reported only while that stalls`() {
+        save(endOffset: 9)
+        change(isr: [2])
+        harness.pass(seconds: 50)
+        #expect(disk.exists(segment(0)) && !isReported)
+        harness.pass(seconds: 15)
+        #expect(disk.exists(segment(0)) && isReported && harness.hasLine("only copy of acknowledged"))
+        change(isr: [1, 2])
+        harness.pass(seconds: 3)
+        #expect(!disk.exists(name) && !isReported)
+    }
+
+    @Test(arguments: [(5, false), (6, true), (nil, true)] as [(Offset?, Bool)])
+    func `after an unclean election, it is kept and reported if the winner may lack its records`(
+        endOffset: Offset?, isKept: Bool
+    ) throws {
+        save(endOffset: endOffset)
+        change(isr: [1, 2], isUnclean: true)
+        harness.pass(seconds: 3)
+        #expect(disk.exists(segment(0)) == isKept && isReported == isKept)
+        try disk.remove(name + "/unresolved")
+        harness.pass(seconds: 3)
+        #expect(!disk.exists(name) && !isReported)
+    }
+
+    @Test func `it is kept after a reassignment, but not after its topic's deletion`() throws {
+        save(endOffset: 9)
+        change(replicas: [2], isr: [2])
+        harness.pass(seconds: 3)
+        #expect(disk.exists(segment(0)) && isReported)
+        #expect(try harness.deleteTopic("t").errorCode == 0)
+        harness.pass(seconds: 3)
+        #expect(!disk.exists(name))
+    }
+
+    @Test(arguments: [false, true])
+    func `without room for both, the segments that the new copy has are deleted`(isUnclean: Bool) {
+        save(endOffset: 9)
+        change(isr: [2], isUnclean: isUnclean)
+        harness.pass(seconds: 3)
+        #expect(disk.exists(segment(0)))
+        disk.setCapacity(disk.usedBytes - disk.reservedBytes)
+        harness.pass(seconds: 3)
+        #expect([0, 3, 6].map { disk.exists(segment($0)) } == [isUnclean, true, true])
+    }
+
+    @Test(arguments: [false, true])
+    func `saving records where the log ended, unless corruption hides that`(isShortened: Bool) throws {
+        harness.stop()
+        let path = "t-0/00000000000000000000.log"
+        if isShortened { disk.setBytes(try #require(disk.bytes(of: path)).dropLast(), of: path) }
+        let directory = try #require(harness.control.loop.directories[0].directory)
+        try directory.saveCorrupt(TopicPartition(topic: "t", partition: 0), topicID: key.topic, now: 1)
+        var generator = SeededGenerator(seed: 1)
+        disk.crash(.power, using: &generator)
+        let saved = try #require(disk.bytes(of: "t-0.0.1-truncated/unresolved").flatMap(SavedReplica.decode))
+        #expect(saved.endOffset == (isShortened ? nil : 5) && saved.lastEpoch == (isShortened ? .unknown : 0))
+    }
+
+    @Test func `a new log is not created over any segment that has records`() {
+        let other = SimulatedDisk()
+        other.setBytes([], of: "t-0/00000000000000000000.log")
+        other.setBytes([1], of: "t-0/00000000000000000005.log")
+        #expect(throws: LogError.self) {
+            try Log.create(
+                disk: other, topicPartition: TopicPartition(topic: "t", partition: 0), topicID: key.topic,
+                config: LogConfig(), now: 0)
+        }
+    }
+}
