@@ -9,6 +9,8 @@ struct MountTableTests {
         /dev/sdc /data/2 xfs defaults 0 0
         /dev/sdd /my\\040data xfs defaults
         /dev/sde /link xfs defaults
+        /data/1/bound /bound none bind
+        /dev/shm/x /memory none bind
         /swapfile none swap sw 0 0
         tmpfs /tmp tmpfs defaults 0 0
         """
@@ -22,10 +24,17 @@ struct MountTableTests {
         arguments: [
             ("/data/1", "/data/1"), ("/data/1/logs", "/data/1"), ("/my data/logs", "/my data"),
             ("/target/logs", "/target"), ("/data/10", nil), ("/data/2/logs", nil), ("/data", nil),
-            ("/commented", nil), ("/tmp/logs", nil),
+            ("/commented", nil), ("/tmp/logs", nil), ("/data/1/deeper/logs", nil), ("/bound", "/bound"),
+            ("/memory", nil),
         ] as [(String, String?)])
     func `a path is on a missing volume only beneath a listed mount point`(path: String, volume: String?) {
-        #expect(table(mounts: "/dev/sdc /data/2 xfs rw 0 0\n").missingVolume(containing: path) == volume)
+        let mounts = """
+            /dev/sdc /data/2 xfs rw 0 0
+            /dev/sdf /data/1/deeper xfs rw 0 0
+            /dev/sda /bound ext4 rw 0 0
+            tmpfs /memory tmpfs rw 0 0
+            """
+        #expect(table(mounts: mounts).missingVolume(containing: path) == volume)
     }
 
     @Test func `no volume is missing if the mounts cannot be read`() {

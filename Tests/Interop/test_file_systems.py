@@ -117,9 +117,11 @@ def test_a_sole_broker_does_not_format_the_mount_point_of_a_missing_volume(make_
     fstab.write_text(f"/dev/absent {directories[position].parent} xfs nofail 0 0\n")
     broker = make_broker(started=False, log_dirs=directories)
     broker.prefix = ["unshare", "--mount", "sh", "-c", f'mount --bind {fstab} /etc/fstab && exec "$@"', "-"]
-    if subprocess.run([*broker.prefix, "true"], capture_output=True).returncode != 0:
+    if subprocess.run([*broker.prefix, "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("replacing /etc/fstab in a mount namespace needs root")
     if position == 0:
+        formatting = [*broker.prefix, broker.program, "format", broker.write_properties()]
+        assert b"not mounted" in subprocess.run(formatting, capture_output=True, check=False).stderr
         with pytest.raises(BrokerDied):
             broker.start()
     else:

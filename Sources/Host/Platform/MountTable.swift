@@ -2,25 +2,33 @@ import Glibc
 
 /// The volumes that /etc/fstab lists, and that are not mounted. See fstab(5).
 package struct MountTable {
-    private let missing: [String]
+    private typealias Entry = (source: String, point: String, type: String)
+
+    private var mounted: Set<String> = []
+    private var missing: [String] = []
 
     package init() { self.init(read: HostResources.contents, resolve: Self.resolved) }
 
     /// - Parameter resolve: follows the symbolic links in a path.
     package init(read: (String) -> String?, resolve: (String) -> String) {
         // A chroot without /proc gives no evidence.
-        guard let mounts = read("/proc/self/mounts") else {
-            missing = []
-            return
+        guard let mounts = read("/proc/self/mounts") else { return }
+        mounted = Set(Self.entries(in: mounts).map(\.point))
+        for entry in Self.entries(in: read("/etc/fstab") ?? "") where entry.type != "tmpfs" {
+            let point = resolve(entry.point)
+            // A bind mount of a directory on a missing volume shows what lies beneath that.
+            if entry.source.hasPrefix("/"), missingVolume(containing: resolve(entry.source)) != nil {
+                mounted.remove(point)
+            }
+            if point != "/", !mounted.contains(point) { missing.append(point) }
         }
-        let mounted = Set(Self.mountPoints(in: mounts))
-        missing = Self.mountPoints(in: read("/etc/fstab") ?? "").map(resolve)
-            .filter { $0 != "/" && !mounted.contains($0) }
     }
 
     /// The mount point of a missing volume that would contain the path, whose links must be resolved.
     package func missingVolume(containing path: String) -> String? {
-        missing.first { (path + "/").utf8.starts(with: ($0 + "/").utf8) }
+        let deepest = (missing + mounted).filter { (path + "/").utf8.starts(with: ($0 + "/").utf8) }
+            .max { $0.utf8.count < $1.utf8.count }
+        return deepest.flatMap { missing.contains($0) ? $0 : nil }
     }
 
     /// An absolute path without symbolic links. Its last components need not exist.
@@ -36,12 +44,11 @@ package struct MountTable {
         return (base == "/" ? "" : base) + "/" + last
     }
 
-    private static func mountPoints(in table: String) -> [String] {
+    private static func entries(in table: String) -> [Entry] {
         table.split(separator: "\n").compactMap { line in
-            let fields = line.split { $0 == " " || $0 == "\t" }
-            guard fields.count >= 3, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"), fields[2] != "tmpfs"
-            else { return nil }
-            return unescaped(fields[1])
+            let fields = line.split { $0 == " " || $0 == "\t" }.map(unescaped)
+            guard fields.count >= 3, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/") else { return nil }
+            return (fields[0], fields[1], fields[2])
         }
     }
 

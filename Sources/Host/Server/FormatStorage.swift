@@ -46,6 +46,7 @@ final class FormatStorage {
     func lock() throws(SettingsProblems) {
         do {
             for (index, directory) in directories.enumerated() {
+                try Node.checkMounted(directory.path)
                 let disk = try PosixDisk(directory.path)
                 guard try LogDirectory.identity(of: disk) == (directory.isNew ? nil : directory.identity) else {
                     throw DiskError(.exists, "format", directory.path, detail: "another process has just formatted \(directory.path)")

@@ -278,7 +278,7 @@ package final class Node: Sendable {
     }
 
     /// A broker formats a new directory itself, and a mount point without its volume looks like one.
-    private static func checkMounted(_ path: String) throws(DiskError) {
+    static func checkMounted(_ path: String) throws(DiskError) {
         guard !ReadOnlyDisk(path).exists("meta.properties"),
             let volume = MountTable().missingVolume(containing: MountTable.resolved(path))
         else { return }
