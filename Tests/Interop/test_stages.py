@@ -33,7 +33,7 @@ run_stages "$@"
 def run(tmp_path):
     def run(*arguments, code=0):
         command = ["bash", "-c", SCRIPT, "run", *arguments]
-        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=60)
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout + done.stderr
 
@@ -49,7 +49,7 @@ def test_a_selection_runs_what_it_needs_in_order_and_reports_the_times(run, tmp_
     assert ran(tmp_path) == ["build", "second"]
     output = run("both")
     assert ran(tmp_path) == ["build", "first", "second"]
-    assert re.findall(r"^(\w+) +\d+ +\d+  passed$", output, re.M) == ["build", "first", "second"]
+    assert re.findall(r"^(\w+) +\d+ +\d+  passed$", output, re.MULTILINE) == ["build", "first", "second"]
 
 
 def test_a_failure_stops_only_what_needs_it_and_resume_repeats_the_rest(run, tmp_path):
