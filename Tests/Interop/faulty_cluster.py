@@ -47,7 +47,9 @@ int fsync(int fd) { FIND_REAL(fsync); stall(); return real(fd); }
 int fdatasync(int fd) { FIND_REAL(fdatasync); stall(); return real(fd); }
 
 #define HANGING_WRITE(name) long name(long fd, long data, long count, long at) { \
-    FIND_REAL(name); while (fault->writes_hang) poll(NULL, 0, 20); return real(fd, data, count, at); }
+    FIND_REAL(name); \
+    while (fault->writes_hang) { fault->stalls++; poll(NULL, 0, 20); } \
+    return real(fd, data, count, at); }
 HANGING_WRITE(pwrite)
 HANGING_WRITE(pwritev)
 HANGING_WRITE(sendfile)
@@ -151,9 +153,9 @@ class FaultyCluster(Cluster):
     def shift_clock(self, server: NeedletailServer, seconds: int) -> None:
         self._set_fault(server, clock_seconds=seconds)
 
-    def wait_for_stalled_fsync(self, server: NeedletailServer) -> None:
-        """Proves that an fsync has hung or been delayed."""
-        eventually(lambda: any((server.directory / "faults").read_bytes()[16:]), 30, what="a stalled fsync")
+    def wait_for_stalled_call(self, server: NeedletailServer) -> None:
+        """Proves that a write or fsync has hung or been delayed."""
+        eventually(lambda: any((server.directory / "faults").read_bytes()[16:]), 30, what="a stalled call")
 
     def wait_for_dropped_packet(self) -> None:
         self._network.wait_for_dropped_packet()

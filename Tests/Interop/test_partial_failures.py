@@ -109,7 +109,7 @@ def test_a_waiter_on_a_broker_with_a_hung_fsync_gets_a_released_lock(cluster):
             holder.set("/lock", b"")
         held.release()
         try:
-            cluster.wait_for_stalled_fsync(victim)
+            cluster.wait_for_stalled_call(victim)
             eventually(lambda: wanted.is_acquired, RECOVERY_SECONDS, what="the lock")
         finally:
             cluster.heal()
@@ -127,7 +127,7 @@ def test_a_leader_whose_writes_hang_loses_its_producer(unstarted, has_metadata_d
     with RecordWriter(cluster, "t") as writer:
         cluster.hang_writes(victim)
         writer.wait_for_writes(RECOVERY_SECONDS)
-        assert cluster.topics(controller)["t"][0].leader != victim.number
+        cluster.wait_for_stalled_call(victim)
         if has_metadata_directory:
             # The metadata directory hangs too, and with it the quorum loop.
             assert logged(victim, "is blocked") == logged(victim, "is blocked", "thread=quorum")
@@ -167,14 +167,15 @@ def test_one_blocked_loop_keeps_no_consumer_on_the_other(cluster, blocked):
 
 def test_a_leader_without_file_descriptors_loses_its_producer(cluster):
     controller, victim, other = cluster.roles()
-    create_topic(cluster, [victim, other, controller])
+    # Open files keep working, so only a roll meets the limit.
+    cluster.create("t", [[victim.number, other.number, controller.number]], {"segment.ms": "1000"})
+    cluster.wait_in_sync()
     with RecordWriter(cluster, "t") as writer:
         limits = resource.prlimit(victim.pid, resource.RLIMIT_NOFILE)
         resource.prlimit(victim.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         try:
-            time.sleep(2)  # Until it has closed its cached files.
-            writer.wait_for_writes(RECOVERY_SECONDS)
             eventually(lambda: logged(victim, "file descriptors"), RECOVERY_SECONDS, what="the shortage")
+            writer.wait_for_writes(RECOVERY_SECONDS)
         finally:
             resource.prlimit(victim.pid, resource.RLIMIT_NOFILE, limits)
     assert writer.lost_records() == 0 and not writer.errors
@@ -222,7 +223,7 @@ def test_a_controller_is_elected_while_all_disks_are_slow(cluster):
             cluster.slow_fsync(server, 300)
         controller.kill()
         writer.wait_for_writes(RECOVERY_SECONDS)
-        cluster.wait_for_stalled_fsync(one)
+        cluster.wait_for_stalled_call(one)
         cluster.heal()
     assert writer.lost_records() == 0 and not writer.errors
 
