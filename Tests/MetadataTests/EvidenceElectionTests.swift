@@ -126,6 +126,16 @@ struct EvidenceElectionTests {
         #expect(try cluster.reloadedImage() == cluster.image)
     }
 
+    @Test func `an election in place of the only candidate, which is corrupt, is unverified`() throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 2, 3)
+        try cluster.report(3, [:], committed: 100, .corrupt)
+        try cluster.report(1, [0: 90])
+        #expect(try cluster.report(2, [0: 100]) == 2)
+        let state = try cluster.partition("t")
+        #expect(state.unverifiedEpoch == state.leaderEpoch && state.uncleanEpoch == nil)
+    }
+
     @Test func `unclean elections wait too, so a stale replica that starts first does not win`() throws {
         var cluster = try outage([("unclean.leader.election.enable", "true")])
         try cluster.restart(1)

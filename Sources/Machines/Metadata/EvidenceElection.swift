@@ -12,7 +12,7 @@ struct EvidenceElection {
         let broker: BrokerID
         /// Committed records may be lost, and followers may truncate them.
         let isUnclean: Bool
-        /// An absent replica may hold committed records that the winner has lost unnoticed.
+        /// An absent or corrupt replica may hold committed records that the winner lacks.
         let isUnverified: Bool
         /// Replicas that provably lack committed records.
         let incomplete: [BrokerID]
@@ -85,8 +85,13 @@ struct EvidenceElection {
     private func winner(_ best: Entry, isUnclean: Bool, isCertain: Bool = false) -> Winner {
         let committed = min(best.log.highWatermark, best.log.end)
         let incomplete = reports.filter { $0.log.commonEnd(with: best.log) ?? $0.log.end < committed }
+        // The high watermark that such a replica reports can be seconds old.
+        let hasUnreadLog =
+            !isCandidate(best.broker)
+            && reports.contains { $0.log.condition == .corrupt || $0.log.condition == .refilling }
         return Winner(
-            broker: best.broker, isUnclean: isUnclean, isUnverified: !isCertain && !silent.isEmpty,
+            broker: best.broker, isUnclean: isUnclean,
+            isUnverified: !isCertain && !silent.isEmpty || hasUnreadLog,
             incomplete: incomplete.map(\.broker))
     }
 

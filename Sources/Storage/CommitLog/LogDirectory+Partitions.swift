@@ -74,8 +74,7 @@ extension LogDirectory {
         var savedAt = now.milliseconds
         while disk.exists(SavedTails.name(partition, from: 0, savedAt: savedAt)) { savedAt += 1 }
         let name = SavedTails.name(partition, from: 0, savedAt: savedAt)
-        let replica =
-            (try? SavedReplica(reading: "\(partition)", of: topicID, on: disk)) ?? SavedReplica(topicID: topicID, lastEpoch: .unknown, endOffset: nil)
+        let replica = SavedReplica(reading: "\(partition)", of: topicID, on: disk)
         func save() throws(DiskError) {
             let marker = try disk.writeWhole("\(partition)/\(SavedTails.unresolvedMarker)", replica.encode())
             defer { disk.close(marker) }

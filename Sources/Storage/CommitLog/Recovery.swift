@@ -54,7 +54,7 @@ struct Recovery {
         guard start.acceptsMissingSegments else {
             throw .corrupted(path: path, offset: loss.segment, position: loss.position, detail: loss.detail)
         }
-        report.warnings.append("\(path): \(loss.detail); the partition has no other replica and continues without these records")
+        report.warnings.append("\(path): \(loss.detail); the partition has no other intact replica and continues without these records")
     }
 
     /// The manifest must allow a compacted segment before recovery puts it in place.

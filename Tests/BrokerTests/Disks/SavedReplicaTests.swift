@@ -26,25 +26,28 @@ struct SavedReplicaTests {
 
     private func segment(_ base: Int) -> String { "\(name)/0000000000000000000\(base).log" }
 
-    private func save(endOffset: Offset?) {
-        let saved = SavedReplica(topicID: key.topic, lastEpoch: 0, endOffset: endOffset)
+    private func save(lastEpoch: LeaderEpoch = 0) {
+        let saved = SavedReplica(topicID: key.topic, lastEpoch: lastEpoch)
         for base in [0, 3, 6] { disk.setBytes([UInt8](repeating: 1, count: 100_000), of: segment(base)) }
         disk.setBytes(saved.encode(), of: name + "/unresolved")
         harness.broker.disks[0].savedTails?.load(name, from: disk)
     }
 
-    private func change(replicas: [BrokerID] = [1, 2], isr: [BrokerID], isUnclean: Bool = false) {
+    private func change(
+        replicas: [BrokerID] = [1, 2], isr: [BrokerID], isUnclean: Bool = false, isUnverified: Bool = false
+    ) {
         let loop = harness.control.loop
         var change = PartitionChange(partitionEpoch: (loop.image.partitions[key]?.partitionEpoch ?? 0) + 1)
         (change.replicas, change.directories, change.isr) = (replicas, replicas.map { _ in .zero }, isr)
         if isUnclean { change.uncleanEpoch = 1 }
+        if isUnverified { change.unverifiedEpoch = 1 }
         loop.image.replay(.partitionChanged(key, change), at: loop.image.lastOffset + 1)
     }
 
     private var isReported: Bool { harness.broker.disks[0].unresolvedTails == [name] }
 
     @Test func `it is kept until the new copy is in sync, and reported only while that stalls`() {
-        save(endOffset: 9)
+        save()
         change(isr: [2])
         harness.pass(seconds: 50)
         #expect(disk.exists(segment(0)) && !isReported)
@@ -55,24 +58,33 @@ struct SavedReplicaTests {
         #expect(!disk.exists(name) && !isReported)
     }
 
-    @Test(arguments: [(5, false), (6, true), (nil, true)] as [(Offset?, Bool)])
-    func `after an unclean election, it is kept and reported if the winner may lack its records`(
-        endOffset: Offset?, isKept: Bool
-    ) throws {
-        save(endOffset: endOffset)
-        change(isr: [1, 2], isUnclean: true)
+    enum Doubt: CaseIterable {
+        case uncleanElection, unverifiedElection, foreignEpoch, reassignment, unknownTopic
+    }
+
+    @Test(arguments: Doubt.allCases)
+    func `it waits for the operator once the new copy may lack its records`(doubt: Doubt) throws {
+        if doubt == .unknownTopic { #expect(try harness.deleteTopic("t").errorCode == 0) }
+        save(lastEpoch: doubt == .foreignEpoch ? 99 : 0)
+        switch doubt {
+        case .uncleanElection: change(isr: [1, 2], isUnclean: true)
+        case .unverifiedElection: change(isr: [1, 2], isUnverified: true)
+        case .reassignment: change(replicas: [2], isr: [2])
+        case .foreignEpoch, .unknownTopic: break
+        }
         harness.pass(seconds: 3)
-        #expect(disk.exists(segment(0)) == isKept && isReported == isKept)
+        if doubt == .reassignment { change(isr: [1, 2]) }
+        harness.pass(seconds: 3)
+        #expect(disk.exists(segment(0)) && isReported)
         try disk.remove(name + "/unresolved")
         harness.pass(seconds: 3)
         #expect(!disk.exists(name) && !isReported)
     }
 
-    @Test func `it is kept after a reassignment, but not after its topic's deletion`() throws {
-        save(endOffset: 9)
-        change(replicas: [2], isr: [2])
+    @Test func `it is released with its topic`() throws {
+        save()
+        change(isr: [2])
         harness.pass(seconds: 3)
-        #expect(disk.exists(segment(0)) && isReported)
         #expect(try harness.deleteTopic("t").errorCode == 0)
         harness.pass(seconds: 3)
         #expect(!disk.exists(name))
@@ -80,7 +92,7 @@ struct SavedReplicaTests {
 
     @Test(arguments: [false, true])
     func `without room for both, the segments that the new copy has are deleted`(isUnclean: Bool) {
-        save(endOffset: 9)
+        save()
         change(isr: [2], isUnclean: isUnclean)
         harness.pass(seconds: 3)
         #expect(disk.exists(segment(0)))
@@ -90,16 +102,15 @@ struct SavedReplicaTests {
     }
 
     @Test(arguments: [false, true])
-    func `saving records where the log ended, unless corruption hides that`(isShortened: Bool) throws {
+    func `saving durably records the last epoch, if that is known`(isKnown: Bool) throws {
         harness.stop()
-        let path = "t-0/00000000000000000000.log"
-        if isShortened { disk.setBytes(try #require(disk.bytes(of: path)).dropLast(), of: path) }
+        if !isKnown { disk.setBytes([1], of: "t-0/leader-epoch-checkpoint") }
         let directory = try #require(harness.control.loop.directories[0].directory)
         try directory.saveCorrupt(TopicPartition(topic: "t", partition: 0), topicID: key.topic, now: 1)
         var generator = SeededGenerator(seed: 1)
         disk.crash(.power, using: &generator)
-        let saved = try #require(disk.bytes(of: "t-0.0.1-truncated/unresolved").flatMap(SavedReplica.decode))
-        #expect(saved.endOffset == (isShortened ? nil : 5) && saved.lastEpoch == (isShortened ? .unknown : 0))
+        let saved = disk.bytes(of: "t-0.0.1-truncated/unresolved").flatMap(SavedReplica.decode)
+        #expect(saved == SavedReplica(topicID: key.topic, lastEpoch: isKnown ? 0 : .unknown))
     }
 
     @Test func `a new log is not created over any segment that has records`() {

@@ -32,6 +32,8 @@ final class LostReplicas {
     private var unreported: [UnsoundReplica] = []
     /// Re-created once another broker leads.
     private var corrupt: Set<TopicIDPartition> = []
+    /// If one of these is offline, its corrupt files may still be in place.
+    private var recreated: Set<TopicIDPartition> = []
     /// Their log directory was missing at the start.
     private var withoutDirectory: Set<TopicIDPartition> = []
     /// Corrupt followers.
@@ -52,7 +54,19 @@ final class LostReplicas {
     }
 
     func isCorrupt(_ key: TopicIDPartition) -> Bool { corrupt.contains(key) }
-    func takeCorrupt(_ key: TopicIDPartition) -> Bool { corrupt.remove(key) != nil }
+    /// The caller re-creates the replica.
+    func takeCorrupt(_ key: TopicIDPartition) -> Bool {
+        guard corrupt.remove(key) != nil else { return false }
+        recreated.insert(key)
+        return true
+    }
+
+    /// For a replica that is being deleted.
+    /// - Returns: whether it is or was corrupt.
+    func forget(_ key: TopicIDPartition) -> Bool {
+        [corrupt.remove(key), recreated.remove(key)] != [nil, nil]
+    }
+
     func takeWithoutDirectory(_ key: TopicIDPartition) -> Bool { withoutDirectory.remove(key) != nil }
 
     // MARK: - At the start

@@ -13,7 +13,9 @@ final class SavedReplicaMonitor {
         case resolved
         /// The new copy has the records before that offset.
         case copying(upTo: Offset)
+        /// No new copy can show that the saved records are redundant.
         case needsOperator(reason: String)
+        case stalled(at: Offset)
     }
 
     private static let stallMs: Int64 = 60_000
@@ -39,29 +41,33 @@ final class SavedReplicaMonitor {
 
     private func verdict(on saved: SavedReplica, _ name: String) -> Verdict {
         let key = TopicIDPartition(topic: saved.topicID, partition: SavedTails.parse(name)?.partition ?? -1)
-        guard let state = loop.image.partitions[key] else { return .resolved }
+        guard let state = loop.image.partitions[key] else {
+            // Metadata that was recovered from an older state can lack a topic that nobody has deleted.
+            return progress[name] == nil
+                ? .needsOperator(reason: "the cluster does not know its topic") : .resolved
+        }
         guard state.replicas.contains(loop.nodeID) else {
             return .needsOperator(reason: "the partition was reassigned before the copy was complete")
         }
-        let mayHaveLostRecords =
-            loop.image.metadataVersion < .verifiedStorage
-            || [state.uncleanEpoch, state.unverifiedEpoch].contains { $0 ?? .unknown > saved.lastEpoch }
+        // An older metadata.version records no such elections.
+        guard loop.image.metadataVersion >= .healthReports, saved.lastEpoch <= state.leaderEpoch,
+            max(state.uncleanEpoch ?? .unknown, state.unverifiedEpoch ?? .unknown) <= saved.lastEpoch
+        else { return .needsOperator(reason: "the winner of an election may lack its records") }
         let copy = loop.upkeep.partition(key).flatMap { $0.offlineReason == nil ? $0 : nil }
-        if let history = copy?.reader?.history, state.isr.contains(loop.nodeID) {
-            return !mayHaveLostRecords || saved.isCovered(by: history)
-                ? .resolved : .needsOperator(reason: "the winner of an election may lack its last records")
-        }
         let end = copy?.highWatermark ?? 0
         if progress[name]?.end != end { progress[name] = (end, loop.now) }
-        if loop.now.milliseconds(since: progress[name]?.since ?? loop.now) >= Self.stallMs {
-            return .needsOperator(reason: "the new copy makes no progress after offset \(end)")
-        }
-        return .copying(upTo: mayHaveLostRecords ? 0 : end)
+        if copy != nil, state.isr.contains(loop.nodeID) { return .resolved }
+        let stalledMs = loop.now.milliseconds(since: progress[name]?.since ?? loop.now)
+        return stalledMs < Self.stallMs ? .copying(upTo: end) : .stalled(at: end)
     }
 
     private func apply(_ verdict: Verdict, to name: String, on disk: BrokerDisk) {
-        var reason: String?
-        if case .needsOperator(let why) = verdict { reason = why }
+        let reason: String? =
+            switch verdict {
+            case .resolved, .copying: nil
+            case .needsOperator(let reason): reason
+            case .stalled(let end): "the new copy makes no progress after offset \(end)"
+            }
         if disk.savedTails?.setNeedsOperator(name, reason != nil) == true, let reason {
             loop.log(
                 .error,
@@ -80,7 +86,8 @@ final class SavedReplicaMonitor {
                 // Otherwise a replica that is larger than the free space could never be repaired.
                 case .copying(let end):
                     try SavedReplica.trim(name, before: end, ifLargerThan: spareBytes, on: disk.disk)
-                case .needsOperator: break
+                case .needsOperator: try SavedReplica.leaveToOperator(name, on: disk.disk)
+                case .stalled: break
                 }
             }
         } completion: { [unowned self] (_: Result<Void, DiskError>) in

@@ -257,7 +257,7 @@ final class Reconciler {
     }
 
     private func delete(_ partition: Partition, of topic: RunningTopic, _ reason: String, _ code: ErrorCode) {
-        let (wasReleased, isCorrupt) = (mover.isReplacing(partition), losses.takeCorrupt(partition.key))
+        let (wasReleased, wasCorrupt) = (mover.isReplacing(partition), losses.forget(partition.key))
         mover.cancel(of: partition, topic)
         loop.upkeep.remove(partition)
         let (loops, wasOnline) = partition.takeOffline(reason, code)
@@ -269,7 +269,7 @@ final class Reconciler {
         provisioner.detachLog(of: partition)
         let topicExists = loop.image.topics[topic.id] != nil
         let task: DirectoryOrder.Task =
-            isCorrupt && topicExists
+            wasCorrupt && !wasOnline && !wasReleased && topicExists
             ? .saveCorrupt
             : .retire(delayMs: wasOnline ? topic.config.log.fileDeleteDelayMs : 0, mayReturn: topicExists)
         provisioner.enqueue(task, partition.id.partition, of: topic, in: directory)
