@@ -34,9 +34,9 @@ def random_id() -> str:
     return base64.urlsafe_b64encode(b"\x10" + os.urandom(15)).decode().rstrip("=")
 
 
-def with_retries(call: Callable[[], T], transient: str = "COORDINATOR") -> T:
-    """Repeats a client call for up to a minute while its coordinator moves or loads, as an application must."""
-    deadline = time.monotonic() + 60
+def with_retries(call: Callable[[], T], transient: str = "COORDINATOR", seconds: float = 60) -> T:
+    """Repeats a client call while its coordinator moves or loads, as an application must."""
+    deadline = time.monotonic() + seconds
     while True:
         try:
             return call()
@@ -204,7 +204,7 @@ class Cluster(Ensemble):
         unfinished = set(found)
         config = {"group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True, "check.crcs": True}
         with Consumer(self.client_config(config | {"fetch.wait.max.ms": 10})) as consumer:
-            consumer.list_topics(topic, timeout=10)
+            with_retries(lambda: consumer.list_topics(topic, timeout=10), transient="_TRANSPORT")
             ends = {index: end_offset(consumer, topic, index) for index in found}
             consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in found])
             while unfinished:
@@ -233,7 +233,8 @@ class Cluster(Ensemble):
 
     def topics(self, server: NeedletailServer | None = None) -> dict[str, list[PartitionMetadata]]:
         admin = AdminClient(self.client_config({"bootstrap.servers": (server or self.running[0]).bootstrap}))
-        topics = admin.list_topics(timeout=10).topics
+        # A broker that has just recovered may still close connections, and librdkafka does not repeat this request.
+        topics = with_retries(lambda: admin.list_topics(timeout=10), transient="_TRANSPORT", seconds=10).topics
         return {name: [p for _, p in sorted(topic.partitions.items())] for name, topic in topics.items()}
 
     def voters(self) -> dict[int, str]:

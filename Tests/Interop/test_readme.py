@@ -23,7 +23,7 @@ from broker import READY, ROOT, binary, eventually
 from ports import free_port
 
 GUIDE = (ROOT / "docs/getting-started.md").read_text()
-TIMEOUT = 110
+TIMEOUT = 220  # The examples run side by side, and loading the flights alone takes a CPU minute on a slow machine.
 EXAMPLES = {}
 
 
