@@ -65,29 +65,11 @@ package struct OfflineTruncation {
         }
     }
 
-    /// Runs of valid batches are saved as segments, so that they can be replayed, and the rest as it is.
     private func describe(_ segment: Segment, from start: Int64, _ offset: Offset, _ reason: String)
         throws(DiskError) -> CorruptSegment
     {
         let valid = try segment.soundBatches(disk, behind: start, expected: offset)
-        var parts: [SavedTailWriter.Part] = []
-        var (position, next) = (start, offset)
-        func addInvalidBytes(upTo end: Int64) {
-            parts.append(.init(segment: segment, range: position..<end, baseOffset: next, suffix: ".corrupt"))
-        }
-        for batch in valid {
-            if batch.position == position, let run = parts.popLast() {
-                parts.append(
-                    .init(
-                        segment: segment, range: run.range.lowerBound..<batch.next, baseOffset: run.baseOffset
-                    ))
-            } else {
-                addInvalidBytes(upTo: batch.position)
-                parts.append(.init(segment: segment, range: batch.position..<batch.next, baseOffset: next))
-            }
-            (position, next) = (batch.next, batch.end)
-        }
-        addInvalidBytes(upTo: segment.size)
+        let parts = SavedTailWriter.parts(of: segment, from: start, offset, valid: valid)
         return CorruptSegment(
             path: segment.path, removedBytes: start..<segment.size, offset: offset, reason: reason,
             validBatchCount: valid.count, openTransactions: openTransactions.values.sorted(), parts: parts)

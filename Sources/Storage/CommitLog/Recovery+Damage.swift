@@ -49,46 +49,36 @@ extension Recovery {
                 path: segment.path, offset: expected, position: position,
                 detail: "\(detail); the log was durable up to offset \(durable)")
         }
-        let sound = try segment.soundBatches(disk, behind: position, expected: expected).map(\.position)
-        var dropped = sound.count
-        for later in log.segments[(index + 1)...] where later.size > 0 {
-            dropped += try later.soundBatches(disk, behind: -1, expected: later.baseOffset).count
-        }
-        if dropped > 0 {
-            let isTorn = try sound.isEmpty && endsInside(segment, position)
-            guard try isTorn || hasHole(segment, position..<(sound.first ?? segment.size), expected: expected)
+        let tail = try DroppedTail(of: log, segmentIndex: index, position: position, offset: expected)
+        if tail.validBatchCount > 0 {
+            let isTorn = try tail.nextValidPosition == nil && endsInside(segment, position)
+            guard try isTorn || hasHole(segment, position..<(tail.nextValidPosition ?? segment.size), expected: expected)
             else {
                 throw LogError.corrupted(
                     path: segment.path, offset: expected, position: position,
-                    detail: "\(detail); \(dropped) valid batch(es) follow")
+                    detail: "\(detail); \(tail.validBatchCount) valid batch(es) follow")
             }
-            report.droppedBatches += dropped
-            report.warnings.append(
-                "pages after offset \(expected) never reached the disk; also truncated \(dropped) later batch(es) "
-                    + "that were not yet durable")
         }
+        try save(tail)
         report.truncatedBytes += segment.size - position
         try cut(segment, at: position)
-        try dropSegments(from: index + 1, nil)
+        try dropSegments(from: index + 1)
+    }
+
+    mutating func save(_ tail: DroppedTail) throws {
+        guard tail.validBatchCount > 0 else { return }
+        report.warnings.append(try tail.save(cachesWrites: start.cachesWrites, now: now))
+        report.droppedBatches += tail.validBatchCount
     }
 
     /// Takes segments away that stand behind the log's end.
     @_optimize(none)
-    mutating func dropSegments(from index: Int, _ reason: String?) throws {
+    mutating func dropSegments(from index: Int) throws {
         guard index < log.segments.count else { return }
-        var dropped = 0
         for segment in log.segments[index...] {
             report.truncatedBytes += segment.size
-            if reason != nil {
-                dropped += try segment.soundBatches(disk, behind: -1, expected: segment.baseOffset).count
-            }
             report.removedFiles.append(String(LogPaths.file("", segment.baseOffset, ".log").dropFirst()))
             try log.store.removeSegment(at: index)
-        }
-        report.droppedBatches += dropped
-        if let reason, dropped > 0 {
-            report.warnings.append(
-                "\(reason); truncated \(dropped) later batch(es) that were not yet durable")
         }
         mustSync.append(.directory(log.directory))
     }

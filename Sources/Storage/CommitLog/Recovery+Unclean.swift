@@ -64,9 +64,8 @@ extension Recovery {
                             detail: "offsets \(end) to \(segment.baseOffset) are missing; "
                                 + "the log was durable up to offset \(durable)")
                     }
-                    // The end of the one before never reached the disk, so nothing behind it was promised.
-                    try dropSegments(
-                        from: index, "offsets \(end) to \(segment.baseOffset) were never written")
+                    try save(DroppedTail(of: log, segmentIndex: index - 1, position: log.segments[index - 1].size, offset: end))
+                    try dropSegments(from: index)
                     break
                 }
                 end = try scanSegment(index, point: point, next: next)

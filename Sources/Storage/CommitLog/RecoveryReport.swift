@@ -11,6 +11,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var clean: Bool
     /// There is no other replica to repair from: open with what is left and warn, instead of throwing `corrupted`.
     package var acceptsMissingSegments = false
+    /// The topic has `write.caching`.
+    package var cachesWrites = false
     /// The journal's replay may have extended a shortened segment, and left zeros below the recovery point.
     var mayHaveHole: Bool = false
     /// A release that recorded no removals may have compacted the log, even if its policy is now `delete`.
@@ -34,7 +36,7 @@ package struct RecoveryReport: Equatable, Sendable {
     package var bytesScanned: Int64 = 0
     /// Bytes at the end that never became whole batches.
     package var truncatedBytes: Int64 = 0
-    /// Whole batches behind pages that never reached the disk: never promised to anyone, cut with them.
+    /// Valid batches that followed missing bytes, and were truncated with them.
     package var droppedBatches = 0
     package var rebuiltIndexes = 0
     package var ignoredSnapshots = 0

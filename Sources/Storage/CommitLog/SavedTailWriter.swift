@@ -45,6 +45,30 @@ package struct SavedTailWriter {
         }
     }
 
+    /// Runs of valid batches are saved as segments, so that they can be replayed, and the rest as it is.
+    static func parts(
+        of segment: Segment, from start: Int64, _ offset: Offset,
+        valid: [(position: Int64, next: Int64, end: Offset)]
+    ) -> [Part] {
+        var parts: [Part] = []
+        var (position, next) = (start, offset)
+        func addInvalidBytes(upTo end: Int64) {
+            parts.append(Part(segment: segment, range: position..<end, baseOffset: next, suffix: ".corrupt"))
+        }
+        for batch in valid {
+            if batch.position == position, let run = parts.popLast() {
+                let range = run.range.lowerBound..<batch.next
+                parts.append(Part(segment: segment, range: range, baseOffset: run.baseOffset))
+            } else {
+                addInvalidBytes(upTo: batch.position)
+                parts.append(Part(segment: segment, range: batch.position..<batch.next, baseOffset: next))
+            }
+            (position, next) = (batch.next, batch.end)
+        }
+        addInvalidBytes(upTo: segment.size)
+        return parts
+    }
+
     @_optimize(none)
     static func save(
         _ parts: [Part], of partition: TopicPartition, _ topicID: TopicID, from offset: Offset,

@@ -161,6 +161,7 @@ final class PartitionLoader {
         }
         let home = directories[chosen ?? 0]
         var recovery = home.directory?.recoveryStart(of: id, topic) ?? RecoveryStart()
+        recovery.cachesWrites = config.writeCaching
         recovery.acceptsMissingSegments = state.replicas.count == 1 || hasNoIntactReplica(state)
         recovery.mayPredateRemovalHistory = loop.image.metadataVersion < .coordinatedCompaction
         // Needs no storage epoch: only a broker that has run before can be in the ELR.

@@ -1,0 +1,57 @@
+import Ports
+import Vocabulary
+
+/// What follows the first invalid byte above the recovery point, and is about to be truncated.
+///
+/// A power loss leaves such a tail, of which nothing was acknowledged. But so does damage to batches that bypassed the
+/// journal and were fsynced after the last checkpoint. The files cannot tell these apart, so valid batches are saved.
+struct DroppedTail {
+    private let log: Log
+    private let offset: Offset
+    private var parts: [SavedTailWriter.Part] = []
+    private(set) var validBatchCount: Int = 0
+    /// The position of the first valid batch in the segment where the tail starts.
+    private(set) var nextValidPosition: Int64?
+    /// A power loss rarely leaves this: the old segment of a roll is fsynced no later than the new one.
+    private var hasValidLaterSegment: Bool = false
+
+    init(of log: Log, segmentIndex: Int, position: Int64, offset: Offset) throws(DiskError) {
+        (self.log, self.offset) = (log, offset)
+        let first = log.segments[segmentIndex]
+        let valid = try first.soundBatches(log.disk, behind: position, expected: offset)
+        parts = SavedTailWriter.parts(of: first, from: position, offset, valid: valid)
+        (validBatchCount, nextValidPosition) = (valid.count, valid.first?.position)
+        for later in log.segments[(segmentIndex + 1)...] where later.size > 0 {
+            let valid = try later.soundBatches(log.disk, behind: -1, expected: later.baseOffset)
+            parts += SavedTailWriter.parts(of: later, from: 0, later.baseOffset, valid: valid)
+            validBatchCount += valid.count
+            hasValidLaterSegment = hasValidLaterSegment || !valid.isEmpty
+        }
+    }
+
+    /// - Returns: the warning for the operator.
+    /// - Throws: `LogError.corrupted` if the tail is likely to be acknowledged, and there is no room for the copy.
+    @_optimize(none)
+    func save(cachesWrites: Bool, now: Timestamp) throws -> String {
+        let warning =
+            "the records at offset \(offset) are not on the disk; "
+            + "truncated \(validBatchCount) later batch(es) that were not known to be durable"
+        // The quorum verifies the metadata log, and write caching promises nothing about a power loss.
+        guard let tails = log.checkpoints?.savedTails, !cachesWrites else { return warning }
+        do throws(DiskError) {
+            let name = try SavedTailWriter.save(
+                parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: hasValidLaterSegment,
+                on: log.disk, now: now)
+            tails.add(name, hasValidLaterSegment ? .unresolved : .expendable)
+            return "\(warning), and saved them in \(name)"
+        } catch {
+            guard error.reason == .noSpace else { throw error }
+            guard hasValidLaterSegment else { return "\(warning); there is no room to save them" }
+            throw LogError.corrupted(
+                path: parts[0].segment.path, offset: offset, position: parts[0].range.lowerBound,
+                detail:
+                    "records are missing before \(validBatchCount) valid batch(es), with no room to save those"
+            )
+        }
+    }
+}
