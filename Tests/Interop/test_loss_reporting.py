@@ -1,5 +1,6 @@
 """A loss that no other replica can prevent is logged as an error."""
 
+import os
 import shutil
 
 import volumes
@@ -62,3 +63,31 @@ def test_records_lost_to_an_unnoticed_rollback_are_reported_until_they_are_repla
     assert cluster.values("pair") == {0: [b"kept"] * 10 + [b"rolled back"] * 15}
     eventually(lambda: metric(complete, UNRESOLVED) == 0, what="the end of the report")
     assert "truncated" not in cluster.tool("cluster", "status", code=None)
+
+
+def test_a_saved_replica_is_kept_if_its_unfinished_copy_restarts_and_the_leader_is_restored(new_cluster):
+    cluster = new_cluster(properties=SHORT_WAITS | {"min.insync.replicas": 1}).start()
+    leader, follower = cluster.followers()
+    cluster.create("pair", [[leader.number, follower.number]], {"segment.bytes": str(1 << 20)})
+    cluster.write("pair", {0: [bytes(10_000)] * 300})
+    backup = volumes.back_up(leader)
+    cluster.write("pair", {0: [b"only in the saved replica"] * 10})
+    cluster.wait_in_sync()
+    follower.stop()
+    shortened = sorted(follower.partition_directory("pair", 0).glob("*.log"))[1]
+    os.truncate(shortened, shortened.stat().st_size - 100)
+    # The new copy cannot get past this.
+    with min(leader.partition_directory("pair", 0).glob("*.log")).open("r+b") as segment:
+        segment.seek(300_000)
+        segment.write(b"XXXX")
+    follower.start(40)
+    (saved,) = eventually(lambda: list(follower.log_dirs[0].glob("pair-0.*-truncated")), what="the saved replica")
+    eventually(lambda: list(follower.partition_directory("pair", 0).glob("*.log")), what="the new copy")
+    follower.stop()
+    follower.start(40)
+    leader.stop()
+    volumes.roll_back(leader, backup)
+    leader.start(40)
+    cluster.wait_in_sync()
+    eventually(lambda: str(saved) in cluster.tool("cluster", "status", code=None), what="the report")
+    assert (saved / "unresolved").exists()

@@ -123,4 +123,12 @@ struct SavedReplicaTests {
                 config: LogConfig(), now: 0)
         }
     }
+
+    @Test func `a disk error is logged, and releases nothing`() {
+        save()
+        change(isr: [1, 2])
+        disk.fail(.remove, with: .io, times: 100, pathSuffix: "unresolved")
+        harness.pass(seconds: 3)
+        #expect(disk.exists(segment(0)) && harness.hasLine("Failed to update the saved files"))
+    }
 }

@@ -64,6 +64,11 @@ struct LogReporter {
         losses[key] = Loss(highWatermark: highWatermark, isTotal: isTotal)
     }
 
+    /// The log is an unfinished copy, begun after a loss that an earlier run of the broker reported.
+    mutating func noteUnfinishedCopy(of key: TopicIDPartition) {
+        losses[key] = Loss(highWatermark: losses[key]?.highWatermark ?? 0, isTotal: true)
+    }
+
     private mutating func watch(_ key: TopicIDPartition, in image: ClusterImage) {
         guard stateToReport(of: key, in: image) != nil else { return }
         watched.insert(key)

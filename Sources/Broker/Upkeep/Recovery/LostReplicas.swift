@@ -133,6 +133,9 @@ final class LostReplicas {
                 id.logFields)
         }
         for case let directory? in loop.directories.map(\.directory) {
+            for (name, saved) in directory.checkpoints.savedTails.replicas {
+                reporter.noteUnfinishedCopy(of: saved.partition(inDirectory: name))
+            }
             guard let reason = directory.rollback(from: image) else { continue }
             if image.brokers.count > 1 {
                 loop.log(

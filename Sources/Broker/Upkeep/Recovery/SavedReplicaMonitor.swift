@@ -24,6 +24,7 @@ final class SavedReplicaMonitor {
     /// By saved directory: where the new copy ends, and since when.
     private var progress: [String: (end: Offset, since: Instant)] = [:]
     private var running: Set<String> = []
+    private var failureWarning: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment) { self.loop = loop }
 
@@ -40,7 +41,7 @@ final class SavedReplicaMonitor {
     }
 
     private func verdict(on saved: SavedReplica, _ name: String) -> Verdict {
-        let key = TopicIDPartition(topic: saved.topicID, partition: SavedTails.parse(name)?.partition ?? -1)
+        let key = saved.partition(inDirectory: name)
         guard let state = loop.image.partitions[key] else {
             // Metadata that was recovered from an older state can lack a topic that nobody has deleted.
             return progress[name] == nil
@@ -84,15 +85,26 @@ final class SavedReplicaMonitor {
                 switch verdict {
                 case .resolved: try disk.disk.remove(name + "/" + SavedTails.unresolvedMarker)
                 // Otherwise a replica that is larger than the free space could never be repaired.
-                case .copying(let end):
+                case .copying(let end), .stalled(let end):
                     try SavedReplica.trim(name, before: end, ifLargerThan: spareBytes, on: disk.disk)
                 case .needsOperator: try SavedReplica.leaveToOperator(name, on: disk.disk)
-                case .stalled: break
                 }
             }
-        } completion: { [unowned self] (_: Result<Void, DiskError>) in
-            // After a failure the directory stays unresolved, and the next tick tries again.
+        } completion: { [unowned self] (result: Result<Void, DiskError>) in
             running.remove(name)
+            // After a failure the directory stays unresolved, and the next tick tries again.
+            guard case .failure(let error) = result, error.reason != .notFound,
+                let count = failureWarning.occurred(at: loop.now)
+            else { return }
+            loop.log(
+                .warning, "Failed to update the saved files of a corrupt replica; keeping them.",
+                [("log.dir", disk.disk.name), ("reason", "\(error)"), ("count", "\(count)")])
         }
+    }
+}
+
+extension SavedReplica {
+    func partition(inDirectory name: String) -> TopicIDPartition {
+        TopicIDPartition(topic: topicID, partition: SavedTails.parse(name)?.partition ?? -1)
     }
 }
