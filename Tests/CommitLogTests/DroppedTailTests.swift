@@ -34,7 +34,7 @@ struct DroppedTailTests {
     @Test(arguments: [false, true])
     func `the segments after a shortened one are saved and reported`(isWholeBatch: Bool) throws {
         try change(segment: 0) { $0.removeLast(isWholeBatch ? batchSize : 10) }
-        let stored = try StoredPartition(disk)
+        let stored = try StoredPartition(disk, isOnlyReplica: true)
         #expect(stored.log.endOffset == 3 && savedBatchCount == 6)
         let name = try #require(stored.home.checkpoints.savedTails.unresolved.first)
         #expect(stored.report.warnings.contains { $0.hasSuffix("saved them in \(name)") })
@@ -58,5 +58,30 @@ struct DroppedTailTests {
         disk.fail(.write, with: .noSpace, pathSuffix: "origin")
         #expect(throws: LogError.self) { try StoredPartition(disk) }
         #expect(disk.hasFailed && disk.exists(LogPaths.file(directory, 8, ".log")))
+    }
+
+    @Test func `with other replicas, the saved segments wait for the new copy and not for the operator`()
+        throws
+    {
+        try change(segment: 0) { $0.removeLast(10) }
+        let tails = try StoredPartition(disk).home.checkpoints.savedTails
+        #expect(tails.unresolved.isEmpty && tails.replicas.count == 1 && savedBatchCount == 6)
+        #expect(try StoredPartition(disk).home.checkpoints.savedTails.replicas.count == 1)
+    }
+
+    @Test func `the segments after one that the operator has truncated stay in the log`() throws {
+        try change(segment: 0) { $0[batchSize + 70] ^= 1 }
+        let truncation = try OfflineTruncation(partition, on: disk, now: 0)
+        _ = try truncation.truncate(try #require(truncation.corruptSegments.first))
+        let stored = try StoredPartition(disk, isOnlyReplica: true)
+        #expect(stored.log.endOffset == 10)
+        #expect(stored.report.warnings.contains { $0.hasPrefix("offsets 1 to 4 are missing") })
+    }
+
+    @Test func `a sole compacted replica reports a missing segment`() throws {
+        try disk.remove(LogPaths.file(directory, 4, ".log"))
+        let stored = try StoredPartition(disk, compacts: true, isOnlyReplica: true)
+        #expect(stored.log.endOffset == 10)
+        #expect(stored.report.warnings.contains { $0.hasPrefix("offsets 4 to 8 are missing") })
     }
 }

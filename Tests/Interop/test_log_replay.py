@@ -107,6 +107,17 @@ def test_a_corrupt_abort_marker_does_not_commit_its_records(cluster, tmp_path):
     assert values(topic) == [b"next"] and (saved / "unresolved").exists()
 
 
+def test_a_marker_after_a_gap_between_files_does_not_commit_earlier_records(cluster, tmp_path):
+    topic = Topic(cluster)
+    saved = save(tmp_path, topic, transactional(1, b"aborted"))
+    later = [transactional(1, b"next") | {"baseOffset": 12}, marker(1, True) | {"baseOffset": 13}]
+    (saved / f"{11:020}.log").write_bytes(b"".join(map(batches.encode_batch, later)))
+    origin = (saved / "origin").read_text().rsplit(" ", 1)[0]
+    (saved / "origin").write_text(f"{origin} {sum(file.stat().st_size for file in saved.glob('*.log'))}\n")
+    cluster.tool("log", "replay", saved, code=None)
+    assert values(topic) == [b"next"] and (saved / "unresolved").exists()
+
+
 @pytest.mark.parametrize(
     ("damage", "message"),
     [

@@ -136,6 +136,16 @@ struct EvidenceElectionTests {
         #expect(state.unverifiedEpoch == state.leaderEpoch && state.uncleanEpoch == nil)
     }
 
+    @Test func `a restarted candidate beside a corrupt one is unverified`() throws {
+        var cluster = try outage(inSyncMin: 2)
+        try cluster.restart(1, 2, 3)
+        try cluster.report(3, [:], committed: 100, .corrupt)
+        try cluster.report(1, [0: 90])
+        #expect(try cluster.report(2, [0: 100]) == 2)
+        let state = try cluster.partition("t")
+        #expect(state.unverifiedEpoch == state.leaderEpoch && state.uncleanEpoch == nil)
+    }
+
     @Test func `unclean elections wait too, so a stale replica that starts first does not win`() throws {
         var cluster = try outage([("unclean.leader.election.enable", "true")])
         try cluster.restart(1)

@@ -87,7 +87,7 @@ struct EvidenceElection {
         let incomplete = reports.filter { $0.log.commonEnd(with: best.log) ?? $0.log.end < committed }
         // The high watermark that such a replica reports can be seconds old.
         let hasUnreadLog =
-            !isCandidate(best.broker)
+            (!isCertain || !isCandidate(best.broker))
             && reports.contains { $0.log.condition == .corrupt || $0.log.condition == .refilling }
         return Winner(
             broker: best.broker, isUnclean: isUnclean,

@@ -32,17 +32,22 @@ struct DroppedTail {
     /// - Returns: the warning for the operator.
     /// - Throws: `LogError.corrupted` if the tail is likely to be acknowledged, and there is no room for the copy.
     @_optimize(none)
-    func save(cachesWrites: Bool, now: Timestamp) throws -> String {
+    func save(_ start: RecoveryStart, now: Timestamp) throws -> String {
         let warning =
             "the records at offset \(offset) are not on the disk; "
             + "truncated \(validBatchCount) later batch(es) that were not known to be durable"
         // The quorum verifies the metadata log, and write caching promises nothing about a power loss.
-        guard let tails = log.checkpoints?.savedTails, !cachesWrites else { return warning }
+        guard let tails = log.checkpoints?.savedTails, !start.cachesWrites else { return warning }
+        // If other replicas have the records, the report ends by itself when this one is in sync again.
+        let replica =
+            hasValidLaterSegment && !start.acceptsMissingSegments
+            ? SavedReplica(reading: log.directory, of: log.topicID, on: log.disk) : nil
         do throws(DiskError) {
             let name = try SavedTailWriter.save(
                 parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: hasValidLaterSegment,
+                replica: replica,
                 on: log.disk, now: now)
-            tails.add(name, hasValidLaterSegment ? .unresolved : .expendable)
+            tails.add(name, hasValidLaterSegment ? .unresolved : .expendable, replica: replica)
             return "\(warning), and saved them in \(name)"
         } catch {
             guard error.reason == .noSpace else { throw error }
@@ -50,7 +55,7 @@ struct DroppedTail {
             throw LogError.corrupted(
                 path: parts[0].segment.path, offset: offset, position: parts[0].range.lowerBound,
                 detail:
-                    "records are missing before \(validBatchCount) valid batch(es), with no room to save those"
+                    "records are missing before \(validBatchCount) valid batch(es), and the disk needs twice their size free to save them"
             )
         }
     }

@@ -28,6 +28,9 @@ package struct OfflineTruncation {
     private let partition: TopicPartition
     private let now: Timestamp
 
+    /// Tells the next start that the gap after this segment is no interrupted write. That start deletes `*.tmp`.
+    static func markerName(of segment: Offset) -> String { "truncated.\(segment).tmp" }
+
     /// Verifies every batch, and changes nothing.
     @_optimize(none)
     package init(_ partition: TopicPartition, on disk: any Disk, now: Timestamp) throws(DiskError) {
@@ -83,6 +86,8 @@ package struct OfflineTruncation {
             corrupt.parts, of: partition, metadata.flatMap(PartitionMetadata.decode) ?? .zero,
             from: corrupt.offset, isUnresolved: corrupt.validBatchCount > 0, on: disk, now: now)
         let file = corrupt.parts[0].segment.log
+        let marker = Self.markerName(of: corrupt.parts[0].segment.baseOffset)
+        try MarkerFile(name: marker, in: partition.description).set(on: disk)
         try disk.truncate(file, to: corrupt.removedBytes.lowerBound)
         try disk.sync(.file(file))
         return name

@@ -67,7 +67,7 @@ extension Recovery {
 
     mutating func save(_ tail: DroppedTail) throws {
         guard tail.validBatchCount > 0 else { return }
-        report.warnings.append(try tail.save(cachesWrites: start.cachesWrites, now: now))
+        report.warnings.append(try tail.save(start, now: now))
         report.droppedBatches += tail.validBatchCount
     }
 

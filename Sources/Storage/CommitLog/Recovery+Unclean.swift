@@ -56,7 +56,7 @@ extension Recovery {
             if let next, next <= point {
                 end = try checkSealed(segment, next: next)
             } else {
-                if index > 0, end < segment.baseOffset, segment.baseOffset > point, !allowsGap(before: index) {
+                if index > 0, end < segment.baseOffset, segment.baseOffset > point, !acceptGap(from: end, before: index) {
                     try checkEnd(end, of: log.segments[index - 1])
                     if let durable = start.durableOffset, end < durable {
                         throw LogError.corrupted(
@@ -82,13 +82,23 @@ extension Recovery {
         if !areEpochsKnown, point > log.segments[0].baseOffset { try rebuildEpochs() }
         log.sequencer.setEnd(end)
         try rebuildProducers(abortedFrom: log.recoveryPoint)
+        if report.droppedBatches > 0, start.acceptsMissingSegments, case let open = log.sequencer.producers.openTransactions, !open.isEmpty {
+            report.warnings.append(
+                "the transactions that start at offsets \(open) may have lost their markers, and a later commit would include them; "
+                    + "if so, stop their producers and run 'needletail transaction abort --start-offset'")
+        }
         try log.snapshots.rewrite(after: log.recoveryPoint, in: log.store)
         if log.endOffset > log.syncedOffset { log.store.syncs.appended(at: now) }
     }
 
-    private func allowsGap(before index: Int) -> Bool {
-        if start.acceptsMissingSegments, log.config.cleanupCompact { return true }
-        return check?.explainsGap(after: log.segments[index - 1], next: log.segments[index].baseOffset) ?? log.config.cleanupCompact
+    /// Whether the log continues after the missing offsets.
+    private mutating func acceptGap(from end: Offset, before index: Int) -> Bool {
+        let (previous, next) = (log.segments[index - 1], log.segments[index].baseOffset)
+        if check?.explainsGap(after: previous, next: next) ?? log.config.cleanupCompact { return true }
+        let isTruncatedByOperator = inventory.debris.contains(OfflineTruncation.markerName(of: previous.baseOffset))
+        guard start.acceptsMissingSegments, log.config.cleanupCompact || isTruncatedByOperator else { return false }
+        report.warnings.append("offsets \(end) to \(next) are missing; the partition has no other intact replica and continues without them")
+        return true
     }
 
     private mutating func checkEnd(_ end: Offset, of segment: Segment) throws(LogError) {

@@ -72,7 +72,7 @@ package struct SavedTailWriter {
     @_optimize(none)
     static func save(
         _ parts: [Part], of partition: TopicPartition, _ topicID: TopicID, from offset: Offset,
-        isUnresolved: Bool, on disk: any Disk, now: Timestamp
+        isUnresolved: Bool, replica: SavedReplica? = nil, on disk: any Disk, now: Timestamp
     ) throws(DiskError) -> String {
         var savedAt = now.milliseconds
         while disk.exists(SavedTails.name(partition, from: offset, savedAt: savedAt)) { savedAt += 1 }
@@ -90,8 +90,13 @@ package struct SavedTailWriter {
             let origin = SavedTailOrigin(
                 partition: partition, topicID: topicID,
                 byteCount: parts.reduce(0) { $0 + Int64($1.suffix == ".log" ? $1.range.count : 0) })
-            try write(origin, into: temporary, disk)
-            if isUnresolved { try MarkerFile(name: SavedTails.unresolvedMarker, in: temporary).set(on: disk) }
+            try write(origin.encode(), to: temporary + "/" + SavedTailOrigin.fileName, disk)
+            if let replica {
+                try write(replica.encode(), to: temporary + "/" + SavedTails.unresolvedMarker, disk)
+            }
+            if isUnresolved, replica == nil {
+                try MarkerFile(name: SavedTails.unresolvedMarker, in: temporary).set(on: disk)
+            }
             try disk.rename(temporary, to: name)
             try disk.sync(.directory(name))
             try disk.sync(.directory(""))
@@ -102,10 +107,8 @@ package struct SavedTailWriter {
         return name
     }
 
-    private static func write(_ origin: SavedTailOrigin, into directory: String, _ disk: any Disk)
-        throws(DiskError)
-    {
-        let file = try disk.writeWhole(directory + "/" + SavedTailOrigin.fileName, origin.encode())
+    private static func write(_ bytes: [UInt8], to path: String, _ disk: any Disk) throws(DiskError) {
+        let file = try disk.writeWhole(path, bytes)
         defer { disk.close(file) }
         try disk.sync(.file(file))
     }

@@ -19,6 +19,8 @@ package struct SegmentScan {
         case batch(BatchHeader, TransactionMarker?, [Record])
         case corrupt(String)
         case endOfFile
+        /// A file starts after the end of the one before. The missing offsets may have held a marker.
+        case gap
     }
 
     package private(set) var problems: [String] = []
@@ -46,6 +48,7 @@ package struct SegmentScan {
                 problems.append(problem)
                 open = [:]
             case .endOfFile: if isIncomplete { open = [:] }
+            case .gap: open = [:]
             case .batch(let header, let marker, _) where header.isControl:
                 controlBatchCount += 1
                 guard let marker else { return }
@@ -95,9 +98,10 @@ package struct SegmentScan {
                 continue
             }
             while true {
-                let place = "\(path), position \(reader.position)"
+                let (place, isFirst) = ("\(path), position \(reader.position)", reader.position == 0)
                 switch reader.next() {
                 case .batch(let header, let bytes):
+                    if isFirst, header.baseOffset > next { try body(.gap) }
                     let item = decode(header, bytes, notBefore: next, at: place)
                     if case .batch = item { next = header.nextOffset }
                     try body(item)
