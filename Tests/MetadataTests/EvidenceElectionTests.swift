@@ -146,6 +146,17 @@ struct EvidenceElectionTests {
         #expect(state.unverifiedEpoch == state.leaderEpoch && state.uncleanEpoch == nil)
     }
 
+    @Test(arguments: [LogReport.Condition.refilling, .restarted])
+    func `candidates that have dropped their tails confirm nothing`(second: LogReport.Condition) throws {
+        var cluster = try outage(inSyncMin: 2)
+        try cluster.restart(1, 2, 3)
+        try cluster.report(2, [0: 20], .refilling)
+        try cluster.report(3, [0: 30], second)
+        #expect(try cluster.report(1, [0: 100]) == 1)
+        let state = try cluster.partition("t")
+        #expect(state.unverifiedEpoch == state.leaderEpoch && state.uncleanEpoch == nil)
+    }
+
     @Test func `unclean elections wait too, so a stale replica that starts first does not win`() throws {
         var cluster = try outage([("unclean.leader.election.enable", "true")])
         try cluster.restart(1)

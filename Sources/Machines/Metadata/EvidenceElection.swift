@@ -44,7 +44,9 @@ struct EvidenceElection {
     var winner: Winner? {
         let candidates = electable.filter { isCandidate($0.broker) }
         guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
-        let isCertain = candidates.count > 1 || candidate.log.condition == .verified
+        // A candidate that has dropped its tail confirms nothing.
+        let isCertain =
+            candidates.count { $0.log.condition != .refilling } > 1 || candidate.log.condition == .verified
         let awaited = expected.filter { !isCertain || isLive($0) }
         guard awaited.isEmpty || candidate.hasWaited || rules.allowsEmptied else { return nil }
 

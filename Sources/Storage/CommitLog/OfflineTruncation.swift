@@ -28,7 +28,7 @@ package struct OfflineTruncation {
     private let partition: TopicPartition
     private let now: Timestamp
 
-    /// Tells the next start that the gap after this segment is no interrupted write. That start deletes `*.tmp`.
+    /// Tells recovery that the gap after this segment is no interrupted write. Recovery also deletes the file.
     static func markerName(of segment: Offset) -> String { "truncated.\(segment).tmp" }
 
     /// Verifies every batch, and changes nothing.

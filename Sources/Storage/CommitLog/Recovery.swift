@@ -95,7 +95,10 @@ struct Recovery {
     }
 
     private mutating func openSegments() throws {
-        for name in inventory.debris {
+        // A crash must not hide that the operator made a gap, so its marker stays until the recovery point has passed it.
+        let sorted = inventory.segments.sorted()
+        let neededMarkers = inventory.debris.isEmpty ? [] : zip(sorted, sorted.dropFirst()).filter { $1 > start.recoveryPoint ?? 0 }.map { OfflineTruncation.markerName(of: $0.0) }
+        for name in inventory.debris where !neededMarkers.contains(name) {
             try disk.remove(log.directory + "/" + name)
             report.removedFiles.append(name)
         }

@@ -1,4 +1,5 @@
 package import Ports
+import Records
 package import Vocabulary
 
 /// A corrupt replica whose directory was saved like a tail. It is the content of that directory's `unresolved` file.
@@ -38,8 +39,11 @@ package struct SavedReplica: Equatable, Sendable {
     }
 
     /// Deletes the segments that end at or before `offset`, if they all take more than `bytesMax`. Blocks.
+    ///
+    /// - Parameter history: of a new copy that may have diverged. Segments go only before a batch that both have.
     package static func trim(
-        _ directory: String, before offset: Offset, ifLargerThan bytesMax: Int64, on disk: any Disk
+        _ directory: String, before offset: Offset, sharedWith history: LogHistory? = nil,
+        ifLargerThan bytesMax: Int64, on disk: any Disk
     ) throws(DiskError) {
         let bases = Inventory(try disk.list(directory)).segments.sorted()
         var byteCount: Int64 = 0
@@ -49,8 +53,23 @@ package struct SavedReplica: Equatable, Sendable {
             byteCount += try disk.size(file)
         }
         guard byteCount > bytesMax else { return }
-        for (base, next) in zip(bases, bases.dropFirst()) where next <= offset {
+        let firstKept = bases.last { base in
+            guard let history else { return base <= offset }
+            guard let first = firstHeader(of: LogPaths.file(directory, base, ".log"), disk) else {
+                return false
+            }
+            return base <= Offset(first.baseOffset) && Offset(first.baseOffset) < offset
+                && history.epoch(at: Offset(first.baseOffset)) == LeaderEpoch(first.partitionLeaderEpoch)
+        }
+        for base in bases where base < firstKept ?? base {
             try disk.remove(LogPaths.file(directory, base, ".log"))
         }
+    }
+
+    private static func firstHeader(of path: String, _ disk: any Disk) -> BatchHeader? {
+        guard let file = try? disk.open(path, .existing) else { return nil }
+        defer { disk.close(file) }
+        guard let bytes = try? disk.readBytes(file, at: 0, count: BatchHeader.byteCount) else { return nil }
+        return try? BatchHeader(bytes.span.bytes)
     }
 }

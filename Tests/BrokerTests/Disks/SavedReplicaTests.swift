@@ -101,6 +101,19 @@ struct SavedReplicaTests {
         #expect([0, 3, 6].map { disk.exists(segment($0)) } == [isUnclean, true, true])
     }
 
+    @Test(arguments: [Int32(0), 7])
+    func `after an unverified election, segments go only before a batch that the new copy has`(epoch: Int32) {
+        save()
+        var batch = makeBatch(["v"])
+        (batch[7], batch[15]) = (3, UInt8(epoch))
+        for index in 12..<15 { batch[index] = 0 }
+        disk.setBytes(batch, of: segment(3))
+        change(isr: [2], isUnverified: true)
+        disk.setCapacity(disk.usedBytes - disk.reservedBytes)
+        harness.pass(seconds: 3)
+        #expect([0, 3, 6].map { disk.exists(segment($0)) } == [epoch != 0, true, true] && isReported)
+    }
+
     @Test(arguments: [false, true])
     func `saving durably records the last epoch, if that is known`(isKnown: Bool) throws {
         harness.stop()
@@ -127,7 +140,7 @@ struct SavedReplicaTests {
     @Test func `a disk error is logged, and releases nothing`() {
         save()
         change(isr: [1, 2])
-        disk.fail(.remove, with: .io, times: 100, pathSuffix: "unresolved")
+        disk.fail(.remove, with: .io(5), times: 100, pathSuffix: "unresolved")
         harness.pass(seconds: 3)
         #expect(disk.exists(segment(0)) && harness.hasLine("Failed to update the saved files"))
     }

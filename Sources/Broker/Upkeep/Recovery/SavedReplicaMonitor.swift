@@ -16,8 +16,11 @@ final class SavedReplicaMonitor {
         /// No new copy can show that the saved records are redundant.
         case needsOperator(reason: String)
         case stalled(at: Offset)
+        /// The copy is under way, from a leader that may lack some of the saved records.
+        case unverified(upTo: Offset, LogHistory?)
     }
 
+    private static let electionReason: String = "the winner of an election may lack its records"
     private static let stallMs: Int64 = 60_000
 
     private let loop: ControlEnvironment
@@ -52,12 +55,17 @@ final class SavedReplicaMonitor {
         }
         // An older metadata.version records no such elections.
         guard loop.image.metadataVersion >= .healthReports, saved.lastEpoch <= state.leaderEpoch,
-            max(state.uncleanEpoch ?? .unknown, state.unverifiedEpoch ?? .unknown) <= saved.lastEpoch
-        else { return .needsOperator(reason: "the winner of an election may lack its records") }
+            state.uncleanEpoch ?? .unknown <= saved.lastEpoch
+        else { return .needsOperator(reason: Self.electionReason) }
         let copy = loop.upkeep.partition(key).flatMap { $0.offlineReason == nil ? $0 : nil }
         let end = copy?.highWatermark ?? 0
         if progress[name]?.end != end { progress[name] = (end, loop.now) }
-        if copy != nil, state.isr.contains(loop.nodeID) { return .resolved }
+        let isComplete = copy != nil && state.isr.contains(loop.nodeID)
+        if state.unverifiedEpoch ?? .unknown > saved.lastEpoch {
+            return isComplete
+                ? .needsOperator(reason: Self.electionReason) : .unverified(upTo: end, copy?.reader?.history)
+        }
+        if isComplete { return .resolved }
         let stalledMs = loop.now.milliseconds(since: progress[name]?.since ?? loop.now)
         return stalledMs < Self.stallMs ? .copying(upTo: end) : .stalled(at: end)
     }
@@ -67,6 +75,7 @@ final class SavedReplicaMonitor {
             switch verdict {
             case .resolved, .copying: nil
             case .needsOperator(let reason): reason
+            case .unverified: Self.electionReason
             case .stalled(let end): "the new copy makes no progress after offset \(end)"
             }
         if disk.savedTails?.setNeedsOperator(name, reason != nil) == true, let reason {
@@ -87,6 +96,10 @@ final class SavedReplicaMonitor {
                 // Otherwise a replica that is larger than the free space could never be repaired.
                 case .copying(let end), .stalled(let end):
                     try SavedReplica.trim(name, before: end, ifLargerThan: spareBytes, on: disk.disk)
+                case .unverified(let end, let history?):
+                    try SavedReplica.trim(
+                        name, before: end, sharedWith: history, ifLargerThan: spareBytes, on: disk.disk)
+                case .unverified(_, nil): break
                 case .needsOperator: try SavedReplica.leaveToOperator(name, on: disk.disk)
                 }
             }
