@@ -41,6 +41,7 @@ extension Partition {
             guard standing.leaderEpoch == epoch,
                 let replicated = standing.replicas?.replicatedOffset(removed: mark.offset)
             else { return nil }
+            if replicated < standing.highWatermark { standing.hasSentLaggingOffset = true }
             return RemovalNotice(mark: mark, replicated: replicated)
         }
     }

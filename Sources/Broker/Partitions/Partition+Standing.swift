@@ -58,6 +58,8 @@ extension Partition {
         private(set) var cuts = 0
         /// On a follower, the leader's last `replicatedOffset`.
         var toldReplicatedOffset: Offset = 0
+        /// On a leader, followers were sent a `replicatedOffset` that a replica outside the ISR held back.
+        var hasSentLaggingOffset = false
         /// The broker's metadata is stale, so the replica serves nothing, whatever its role.
         private(set) var isSuspended = false
         /// Another broker leads, but the role cannot change before a write has ended.
@@ -145,7 +147,9 @@ extension Partition {
             replicas?.fillingCount = state.fillingCount
             let wake = step(.committed(followers: followers, isr: isr, inSyncLimit: state.inSyncLimit))
             // Followers are woken if `replicatedOffset` may have changed.
-            return wasIdle && highWatermark == before ? wake : wake | takeGrowthLoops()
+            if wasIdle, highWatermark == before, !hasSentLaggingOffset { return wake }
+            hasSentLaggingOffset = false
+            return wake | takeGrowthLoops()
         }
 
         /// Completes a proposal that an older controller granted without a new partition epoch. Other grants take effect in `become`.
