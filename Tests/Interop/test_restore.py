@@ -179,6 +179,22 @@ def test_a_restored_cluster_can_be_restored(start, bucket):
     assert cluster.tool("acl", "list") == acls
 
 
+def test_two_clusters_that_take_over_one_original_delete_none_of_its_objects(start, bucket, tmp_path):
+    original, values = start(), numbered(20)
+    original.create("t", [[1]], TIERED)
+    original.write("t", {0: values})
+    wait_restore_point(original)
+    original.crash()
+    production, trial = (start(1, {"remote.storage.url": f"file://{tmp_path / name}"}) for name in ("new", "trial"))
+    for cluster in production, trial:
+        restore(cluster, bucket)
+    for cluster in production, trial:
+        cluster.tool("cluster", "restore", "--original-is-gone", "--force")
+    run("topic", "delete", "t", "--bootstrap", trial.servers[0].bootstrap)
+    eventually(lambda: "another cluster has taken over" in trial.tool("cluster", "status", code=None), 30)
+    assert production.values("t") == {0: values}
+
+
 def test_an_offline_topic_without_tiering_holds_up_no_restore_point(start, bucket):
     original = start(3)
     original.create("t", [[1, 2]], TIERED)

@@ -191,7 +191,7 @@ def test_a_lost_object_is_an_error_and_not_a_gap(start, bucket, is_missing):
 
 def test_a_new_replica_copies_no_uploaded_records_and_can_lead(start):
     cluster, values = start(3), numbered(300)
-    cluster.create("t", [[1, 2]], {"remote.storage.enable": "true"})
+    cluster.create("t", [[1, 2]], {"remote.storage.enable": "true", "local.retention.ms": "3600000"})
     cluster.write("t", {0: values})
     eventually(lambda: offset(cluster, "t", LAST_TIERED) == 299, timeout=30)
     cluster.tool("topic", "reassign", "t", "--replicas", "3,2", "--wait")
@@ -202,6 +202,18 @@ def test_a_new_replica_copies_no_uploaded_records_and_can_lead(start):
     assert starts == [0, 300]
     cluster.tool("topic", "reassign", "t", "--replicas", "2", "--wait")
     assert offset(cluster, "t", EARLIEST_LOCAL) == 0
+
+
+def test_a_topic_without_local_retention_keeps_its_records_when_tiering_ends_after_a_move(start):
+    cluster, values = start(2), numbered(300)
+    cluster.create("t", [[1]], {"remote.storage.enable": "true"})
+    cluster.write("t", {0: values})
+    eventually(lambda: offset(cluster, "t", LAST_TIERED) == 299, timeout=30)
+    cluster.tool("topic", "reassign", "t", "--replicas", "2", "--wait")
+    off = "--config=remote.storage.enable=false", "--config=remote.log.delete.on.disable=true"
+    cluster.tool("topic", "alter", "t", *off)
+    eventually(lambda: offset(cluster, "t", LAST_TIERED) == -1, what="the end of tiering")
+    assert cluster.values("t") == {0: values}
 
 
 def test_an_unclean_leader_continues_after_the_uploaded_records(start):

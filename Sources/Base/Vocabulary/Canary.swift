@@ -137,6 +137,18 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case givesUnrevokedTask = 65
         /// Recovery takes bytes for durable because it can read them, and does not write them again.
         case trustsPageCache = 66
+        /// DeleteRecords removes records that a restore point in progress has yet to upload.
+        case trimsDuringRestorePoint = 67
+        /// `cluster status` does not report that unused objects cannot be deleted.
+        case hidesRefusedDeletes = 68
+        /// A new replica skips uploaded records that its local retention would keep.
+        case skipsRetainedRecords = 69
+        /// A restored cluster deletes the original's objects although another has taken them over too.
+        case ignoresClaims = 70
+        /// A compacted log is uploaded again whenever retention has deleted a segment.
+        case uploadsAgainAfterRetention = 71
+        /// One failed request restarts a whole upload.
+        case restartsFailedUploads = 72
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -34,6 +34,9 @@ extension [DescribeClusterResponse.TieringProblem] {
         if let problem = counters.downloadProblem {
             add("stalled_download", "\(broker) cannot restore \(problem).")
         }
+        if let problem = counters.deletionProblem {
+            add("undeleted_objects", "\(broker) cannot delete unused objects: \(problem).")
+        }
         let schedule = image.remote.schedule
         if let history = schedule.restoring {
             add("unfinished_restore", "The restore from history \(history) is unfinished.")

@@ -13,8 +13,12 @@ package struct BucketLayout: Sendable {
     package var points: String { root + "restore/" }
     package var parts: String { root + "parts/" }
     package var leases: String { root + "leases/" }
+    /// An empty object for each history that has taken this one over.
+    package var claims: String { root + "claims/" }
     package var cluster: String { root + "cluster/" }
     package var heartbeat: String { cluster + "heartbeat" }
+    /// An empty object that is written when a collection has listed every partition.
+    package var swept: String { cluster + "swept" }
 
     package func marker(_ id: UInt64) -> String { cluster + "marker-" + String(id, radix: 16) }
 

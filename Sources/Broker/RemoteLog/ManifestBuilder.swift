@@ -66,6 +66,8 @@ package struct ManifestBuilder {
     package var end: Offset { producers.offset }
     package var lastEpoch: LeaderEpoch { manifest.epochs.last?.epoch ?? .unknown }
     package var segmentBytes: Int { bytes.count }
+    /// Of the complete segments.
+    package var byteCount: Int64 { (manifest.pages + manifest.segments).reduce(0) { $0 + $1.byteCount } }
 
     package mutating func takeObjects() -> [Object] { exchange(&objects, with: []) }
 

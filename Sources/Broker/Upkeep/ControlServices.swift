@@ -75,9 +75,9 @@ package final class ControlServices {
             deferred: deferredLogs, mover: mover, losses: losses)
         scrubber = LogScrubber(loop: loop, disks: disks, losses: losses)
         cleaner = LogCleaner(loop: loop, topics: topics, disks: disks, mover: mover, scrubber: scrubber)
-        deleter = RecordDeleter(loop: loop, controller: controller, disks: disks)
         tiering = TieredStorage(
             loop: loop, topics: topics, controller: controller, roles: roles, disks: disks, seed: seed)
+        deleter = RecordDeleter(loop: loop, controller: controller, disks: disks, restorePoint: tiering.cut)
     }
 
     package var inventory: LogDirectoryInventory {

@@ -11,6 +11,8 @@ enum TieringFinding {
             "Run 'needletail config check FILE --probe-bucket' on its host. Local logs grow meanwhile.",
         "stalled_download":
             "The partition takes no writes until the store works and has the object. To give up the topic's remote records, turn its tiering off and then on again.",
+        "undeleted_objects":
+            "Deleted records stay in the bucket until then. If the store refuses, allow DeleteObject and DeleteObjects.",
         "unfinished_restore": "If 'needletail cluster restore' was interrupted, run it again.",
     ]
 

@@ -57,6 +57,13 @@ package struct LogConfig: Equatable, Sendable {
     /// Uploaded records may leave the local disk.
     package var isTiered: Bool { tiering != nil && !cleanupCompact }
 
+    /// The local copy has a retention of its own.
+    package var evictsUploadedRecords: Bool {
+        guard isTiered, let tiering else { return false }
+        return tiering.localRetentionMs >= 0 && tiering.localRetentionMs != retentionMs
+            || tiering.localRetentionBytes >= 0 && tiering.localRetentionBytes != retentionBytes
+    }
+
     /// With the retention of the local copy in place of the total one.
     var local: LogConfig {
         guard isTiered, let tiering else { return self }

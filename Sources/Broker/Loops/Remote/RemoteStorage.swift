@@ -25,6 +25,8 @@ package final class RemoteStorage: Sendable {
         package var storeError: ObjectError?
         /// Why one of the `restoringPartitions` makes no progress.
         package var downloadProblem: String?
+        /// Why unused objects stay in the bucket.
+        package var deletionProblem: String?
     }
 
     package let cache: RemoteCache = RemoteCache()

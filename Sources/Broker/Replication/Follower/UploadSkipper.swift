@@ -27,6 +27,13 @@ final class UploadSkipper {
             end <= max(leaderStart, reader.startOffset), partition.tier.isTiered
         else { return false }
         let log = partition.tier.log ?? RemoteLogState()
+        // The bucket is only a backup then. A replica without the old records would lose them for all if it led.
+        if leaderStart <= log.start,
+            loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == false,
+            !Canary.skipsRetainedRecords.isChosen
+        {
+            return false
+        }
         if end < leaderStart {
             return max(leaderStart, log.evictableEnd) > log.start && attempts[partition.key] != .some(end)
         }

@@ -39,7 +39,34 @@ package struct BucketOwnership {
             return completion(
                 MetadataError(.invalidRequest, "This cluster has no completed restore or recovery."))
         }
-        inSequence(remote.sources.filter { !$0.isOwned && !force }[...], requireGone) { submit(.ownSources) }
+        inSequence(remote.sources.filter { !$0.isOwned && !force }[...], requireGone) {
+            inSequence(remote.sources.filter { !$0.isOwned }[...], { claim($0, force: force, then: $1) }) {
+                submit(.ownSources)
+            }
+        }
+    }
+
+    /// From here on, the claim protects this cluster's records in place of its lease.
+    @_optimize(none)
+    private func claim(_ source: RemoteSource, force: Bool, then next: @escaping () -> Void) {
+        // The operator may have removed the original's bucket, or closed it to writes.
+        let steps = BucketSteps(io: loop.remote) { error in
+            if case .store(let cause) = error, cause.reason == .refused {
+                next()
+            } else {
+                self.steps.fail(error)
+            }
+        }
+        let claim = HistoryClaim(
+            on: source, by: loop.image.history?.id ?? .zero, sources: loop.image.remote.sources, steps)
+        claim.findRival { rival in
+            guard let rival, !force else { return isDryRun ? next() : claim.write(then: next) }
+            completion(
+                MetadataError(
+                    .policyViolation,
+                    "Another cluster has taken over history \(source.history). If that cluster is gone, delete the object \(rival). With --force, both keep the objects."
+                ))
+        }
     }
 
     @_optimize(none)

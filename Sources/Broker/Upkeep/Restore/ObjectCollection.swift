@@ -47,8 +47,10 @@ final class ObjectCollection {
                 [RemoteSource(history: history, url: nil, point: nil)]
                 + found.remote.sources.filter(\.isOwned)
             inSequence(owned.dropFirst(), dropIfRetired) { [self] in
-                inSequence(owned[...], readPoints) { [self] in
-                    inSequence(owned[...], findPartitions, then: sweepPartitions)
+                inSequence(owned.dropFirst(), dropIfShared) { [self] in
+                    inSequence(owned[...], readPoints) { [self] in
+                        inSequence(owned[...], findPartitions, then: sweepPartitions)
+                    }
                 }
             }
         }
@@ -65,6 +67,25 @@ final class ObjectCollection {
                 loop.log(
                     .info, "The original's bucket is gone or closed; nothing is deleted there.",
                     [("history", "\(source.history)"), ("reason", "\(error)")])
+            }
+            next()
+        }
+    }
+
+    private func claim(on source: RemoteSource) -> HistoryClaim {
+        HistoryClaim(on: source, by: history, sources: image.remote.sources, steps)
+    }
+
+    private func dropIfShared(_ source: RemoteSource, then next: @escaping () -> Void) {
+        guard owned.contains(source) else { return next() }
+        claim(on: source).renew { [self] rival in
+            if let rival, let index = owned.firstIndex(of: source) {
+                owned.removeSubrange(1...index)
+                skipReason = .store(
+                    ObjectError(
+                        .refused,
+                        "another cluster has taken over the original's objects too; once that cluster is gone, delete \(rival)"
+                    ))
             }
             next()
         }
@@ -92,11 +113,21 @@ final class ObjectCollection {
                             steps.delete($0[...], at: source.url, then: next)
                         }
                     }
-                    steps.onDataLoss { _ in next() }.point(oldest) { [self] _, found in
-                        previous = found.remote
-                        next()
-                    }
+                    readPrevious(oldest, then: next)
                 }
+            }
+        }
+    }
+
+    /// The oldest point is the one of the last collection, unless none has ever completed.
+    @_optimize(none)
+    private func readPrevious(_ oldest: String, then next: @escaping () -> Void) {
+        let layout = BucketLayout(history)
+        steps.list(layout.cluster, at: nil, where: { $0 == layout.swept }) { [self] keys in
+            if keys.isEmpty { return next() }
+            steps.onDataLoss { _ in next() }.point(oldest) { [self] _, found in
+                previous = found.remote
+                next()
             }
         }
     }
@@ -183,9 +214,19 @@ final class ObjectCollection {
                     { [self] in
                         steps.delete($0.keys.dropLast(skipReason == nil ? 0 : 1), at: $0.url, then: $1)
                     },
-                    then: { [self] in
-                        completion.take()?(skipReason.map { .failure($0) } ?? .success(firstLease))
-                    })
+                    then: finish)
+            }
+        }
+    }
+
+    /// The sweep may have deleted the last records of a history, which then needs no claim.
+    private func finish() {
+        inSequence(owned.dropFirst(), { [self] source, next in claim(on: source).renew { _ in next() } }) {
+            [self] in
+            if let skipReason { return completion.take()?(.failure(skipReason)) ?? () }
+            if previous != nil { return completion.take()?(.success(firstLease)) ?? () }
+            steps.send(.put(BucketLayout(history).swept, []), at: nil) { [self] _ in
+                completion.take()?(.success(firstLease))
             }
         }
     }

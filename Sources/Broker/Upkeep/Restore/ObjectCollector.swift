@@ -11,12 +11,22 @@ final class ObjectCollector {
     private var next: (point: RestoreSchedule.Point, due: Instant)?
     /// Set while the last collection had to leave objects for a lease.
     private var leased: (id: Int64, until: Timestamp)?
+    private var failures: (count: Int, reason: String) = (0, "")
     private var isRunning: Bool = false
     private var failureLine: RepeatedLine = RepeatedLine()
     private var leaseLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment, controller: ControllerClient) {
         (self.loop, self.controller) = (loop, controller)
+    }
+
+    /// Why unused objects stay, unless a single failure or a drill's lease is the reason.
+    var problem: String? {
+        guard failures.count > 1, !loop.image.remote.schedule.isCollected,
+            loop.image.restorePointWriter == loop.nodeID,
+            !Canary.hidesRefusedDeletes.isChosen
+        else { return nil }
+        return failures.reason
     }
 
     @_optimize(none)
@@ -32,6 +42,11 @@ final class ObjectCollector {
         guard next == nil else { return }
         isRunning = true
         ObjectCollection(upTo: point, of: history.id, loop: loop) { [unowned self] result in
+            if case .failure(let error) = result {
+                failures = (failures.count + 1, "\(error)")
+            } else {
+                failures.count = 0
+            }
             switch result {
             case .success(nil):
                 return controller.submit(.remote(.collected(id: point.id))) { [unowned self] _ in

@@ -14,6 +14,8 @@ final class RestorePointCut {
         var logs: [MetadataRecord] = []
         /// The partitions that still upload, and one until the commits are released.
         var pendingCount: Int = 1
+        /// Those whose records are in the bucket up to their offsets.
+        var uploaded: Set<TopicIDPartition> = []
         var holdsCommits: Bool = false
         var hasFailed: Bool = false
 
@@ -74,6 +76,24 @@ final class RestorePointCut {
                 if current === attempt { uploader.uploadCuts() }
                 finishOne(of: attempt)
             }
+        }
+    }
+
+    /// An application deletes its input once its output and its position are safe. The attempt in progress may lack
+    /// those, so it must keep the input. Past the deadline the attempt fails, and the deletion goes first.
+    /// - Returns: whether the deletion must still wait. Nil if it need not wait at all.
+    func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)? {
+        guard let attempt = current, topics[partition.topicID]?.config.log.tiering?.uploads == true,
+            !Canary.trimsDuringRestorePoint.isChosen
+        else { return nil }
+        return { [unowned self] in
+            guard current === attempt, !attempt.hasFailed, attempt.pendingCount > 0,
+                !attempt.uploaded.contains(partition.key)
+            else { return false }
+            if loop.now >= deadline {
+                fail(attempt, "DeleteRecords could not wait for the upload of \(partition.id)")
+            }
+            return !attempt.hasFailed
         }
     }
 
@@ -164,6 +184,7 @@ final class RestorePointCut {
                     return fail(attempt, "the upload of \(partition.id) has passed its offset")
                 }
                 add(log, end: end)
+                attempt.uploaded.insert(partition.key)
                 finishOne(of: attempt)
             }
         }

@@ -172,7 +172,7 @@ final class RestorePointWriter {
         }
     }
 
-    /// Leaves out what was deleted since the offsets were taken.
+    /// Leaves out the topics that were deleted since the offsets were taken, or whose tiering was turned off.
     private static func merge(
         _ parts: [[UInt8]], of attempt: RestoreSchedule.Point, into point: RestorePoint, _ image: ClusterImage
     ) throws(RemoteError) -> RestorePoint {
@@ -185,13 +185,8 @@ final class RestorePointWriter {
                 throw .store(ObjectError(.corrupt, "a broker's part of the restore point is corrupt"))
             }
             for case .remote(.log(let key, let log?)) in records where image.partitions[key] != nil {
-                let current = image.remote[key]
-                point.records.append(
-                    .remote(
-                        .log(
-                            key,
-                            log.trimmed(to: current?.manifest == nil ? log.requiredEnd : current?.start ?? 0))
-                    ))
+                let isKept = TieringConfig.isEnabled(for: image.topic(key.topic)?.name ?? "", in: image)
+                point.records.append(.remote(.log(key, isKept ? log : log.trimmed(to: log.requiredEnd))))
             }
         }
         return point

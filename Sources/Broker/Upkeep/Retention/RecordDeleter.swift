@@ -18,9 +18,14 @@ package final class RecordDeleter {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
     private let disks: DiskMonitor
+    private let restorePoint: RestorePointCut
     private var waits: DeletionWaits = DeletionWaits()
 
-    init(loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor) {
+    init(
+        loop: ControlEnvironment, controller: ControllerClient, disks: DiskMonitor,
+        restorePoint: RestorePointCut
+    ) {
+        self.restorePoint = restorePoint
         self.controller = controller
         self.loop = loop
         self.disks = disks
@@ -36,6 +41,9 @@ package final class RecordDeleter {
         completion: @escaping ([Outcome]) -> Void
     ) {
         let topology = loop.broker.topology.current()
+        // Kafka succeeds with any timeout, including 0.
+        let waitMs = min(max(timeoutMs, PendingFsync.waitMaxMs), Self.syncWaitMaxMs)
+        let holdEnd = loop.now.adding(milliseconds: Int64(min(waitMs, max(timeoutMs, 0)) / 3))
         let pending: [(partition: TopicPartition, isPending: () -> Bool)] = deletions.compactMap { deletion in
             guard case .success(let target) = target(of: deletion, in: topology),
                 let topic = topology.topic(id: target.partition.topicID)
@@ -43,14 +51,14 @@ package final class RecordDeleter {
             let end = deletion.offset == -1 ? nil : Offset(deletion.offset)
             let sync = PendingFsync(
                 of: target.partition, inSyncMin: topic.config.minInSyncReplicas, upTo: end)
+            let isHeld = restorePoint.holdDeletion(in: target.partition, until: holdEnd)
             let isPending = {
-                sync?.isPending() == true || Self.isHighWatermarkStale(target.partition, for: end)
+                isHeld?() == true || sync?.isPending() == true
+                    || Self.isHighWatermarkStale(target.partition, for: end)
             }
             return isPending() ? (deletion.partition, isPending) : nil
         }
         if pending.isEmpty { return trimRemote(deletions, stalled: [], deadline, completion) }
-        // Kafka succeeds here with any timeout, including 0.
-        let waitMs = min(max(timeoutMs, PendingFsync.waitMaxMs), Self.syncWaitMaxMs)
         waits.add(
             DeletionWaits.SyncWait(pending: pending, deadline: loop.now.adding(milliseconds: Int64(waitMs))) {
                 [unowned self] stalled in

@@ -9,13 +9,13 @@ import Vocabulary
 /// The control loop's parts for tiered storage, and the periodic check that gives them work.
 final class TieredStorage {
     let retention: RemoteRetention
+    let cut: RestorePointCut
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let roles: ReplicaRoles
     private let store: StoreMonitor
     private let uploader: LogUploader
     private let downloader: LogDownloader
-    private let cut: RestorePointCut
     private let writer: RestorePointWriter
     private let collector: ObjectCollector
     private let leases: LeaseKeeper
@@ -54,7 +54,7 @@ final class TieredStorage {
         let now = loop.turn.now.timestamp
         enabledAt = enabledAt ?? now
         loop.broker.remote.count {
-            $0.downloadProblem = downloader.problem
+            ($0.downloadProblem, $0.deletionProblem) = (downloader.problem, collector.problem)
             $0.restorePointAgeMs = max(
                 0,
                 now.milliseconds - (loop.image.remote.schedule.newest?.time ?? enabledAt ?? now).milliseconds)

@@ -30,6 +30,9 @@ final class UploadBudget {
 
 /// Writes the objects of one `UploadSource`, several at a time, and verifies each.
 final class Upload {
+    private typealias Completion = (ObjectError?) -> Void
+
+    private static let patienceMinMs: Int64 = 2000
     private static let objectsInFlightMax: Int = 8
     private static let verifiedBytes: Int = 64
 
@@ -39,6 +42,8 @@ final class Upload {
     private let source: UploadSource
     private let isWanted: () -> Bool
     private let completion: (Result<RemoteLogState, RemoteError>) -> Void
+    private let startedAt: Instant
+    private var succeededAt: Instant
     private var inFlight: Int = 0
     private var isReading: Bool = false
     private var outcome: Result<RemoteLogState, RemoteError>?
@@ -47,7 +52,7 @@ final class Upload {
         _ source: UploadSource, loop: ControlEnvironment, budget: UploadBudget, store: StoreMonitor,
         isWanted: @escaping () -> Bool, completion: @escaping (Result<RemoteLogState, RemoteError>) -> Void
     ) {
-        self.store = store
+        (self.store, startedAt, succeededAt) = (store, loop.now, loop.now)
         (self.source, self.loop, self.budget, self.isWanted, self.completion) = (
             source, loop, budget, isWanted, completion
         )
@@ -84,36 +89,64 @@ final class Upload {
     }
 
     private func put(_ object: ManifestBuilder.Object) {
-        let rate = loop.broker.remote.copyRate
-        if let free = rate.nextFree(after: loop.now) {
-            return loop.timers.schedule(free) { [self] in put(object) }
-        }
         let (key, count, tail) = (
             object.key, object.bytes.count, Array(object.bytes.suffix(Self.verifiedBytes))
         )
-        rate.charge(count, at: loop.now)
-        loop.remote.send(.put(key, object.bytes)) { [self] result in
+        withRetries({ [self] in write(object, then: $0) }) { [self] error in
             budget.release(count)
-            if case .failure(let error) = result { return finishObject(error) }
+            if let error { return finishObject(error) }
             // In this order, so that a mount which returns in between fails the second check.
-            store.verify { [self] in
-                $0 == nil ? readBack(key, byteCount: count, tail: tail) : finishObject($0)
+            withRetries(store.verify) { [self] error in
+                if let error { return finishObject(error) }
+                withRetries(
+                    { [self] in readBack(key, byteCount: count, tail: tail, then: $0) }, then: finishObject)
             }
         }
     }
 
+    private func write(_ object: ManifestBuilder.Object, then next: @escaping Completion) {
+        let rate = loop.broker.remote.copyRate
+        if let free = rate.nextFree(after: loop.now) {
+            return loop.timers.schedule(free) { [self] in write(object, then: next) }
+        }
+        rate.charge(object.bytes.count, at: loop.now)
+        loop.remote.send(.put(object.key, object.bytes)) { result in
+            if case .failure(let error) = result { next(error) } else { next(nil) }
+        }
+    }
+
     /// The store has checked the content. This shows that the object can be read, and ends where it should.
-    private func readBack(_ key: String, byteCount: Int, tail: [UInt8]) {
-        loop.remote.send(.get(key, byteCount - tail.count..<byteCount + 1)) { [self] result in
+    private func readBack(_ key: String, byteCount: Int, tail: [UInt8], then next: @escaping Completion) {
+        loop.remote.send(.get(key, byteCount - tail.count..<byteCount + 1)) { result in
             switch result {
-            case .failure(let error): finishObject(error)
+            case .failure(let error): next(error)
             case .success(let found):
-                finishObject(
+                next(
                     found.bytes == tail ? nil : ObjectError(.corrupt, "\(key) differs from what was uploaded")
                 )
             }
         }
     }
+
+    /// A failure discards the whole upload. So it waits for the store as long as it has worked so far.
+    private func withRetries(
+        _ request: @escaping (@escaping Completion) -> Void, failures: Int = 0,
+        then next: @escaping Completion
+    ) {
+        request { [self] error in
+            if error == nil { succeededAt = loop.now }
+            let patienceMs = max(Self.patienceMinMs, succeededAt.milliseconds(since: startedAt))
+            guard error?.reason == .unavailable, loop.now.milliseconds(since: succeededAt) < patienceMs,
+                isWanted(),
+                !hasFailed, !Canary.restartsFailedUploads.isChosen
+            else { return next(error) }
+            loop.after(ms: loop.configs.remote.backoffMs(afterFailures: failures)) { [self] in
+                withRetries(request, failures: failures + 1, then: next)
+            }
+        }
+    }
+
+    private var hasFailed: Bool { if case .failure? = outcome { true } else { false } }
 
     private func finishObject(_ error: ObjectError?) {
         inFlight -= 1

@@ -72,13 +72,25 @@ final class UploadSource {
                 now: order.now.timestamp)
         }
         let (previous, localStart) = (order.previous, max(order.previous.start, order.reader.startOffset))
-        guard let manifest = previous.manifest, try !isOutdated(manifest, localStart: localStart) else {
+        guard let manifest = previous.manifest, !isOutdated(manifest, localStart: localStart) else {
             return try make(after: nil, start: localStart)
         }
-        guard order.end > manifest.end || previous.start >= manifest.firstEnd else { return nil }
+        // A backup follows the local log's start, and is current only if both have the same bytes from there on.
+        let start = manifest.isBackup ? localStart : previous.start
+        let localBytes: Int64? = try RemoteError.wrapping { () throws(LogError) in
+            manifest.isBackup ? try order.reader.exactByteCount(from: start, bound: manifest.end) : nil
+        }
+        if start < manifest.firstEnd {
+            if localBytes ?? manifest.byteCount != manifest.byteCount || start > previous.start {
+                return try make(after: nil, start: localStart)
+            }
+            guard order.end > manifest.end else { return nil }
+        }
         do throws(RemoteError) {
-            var builder = try make(
-                after: RemoteIndex(order.partition, manifest, objects), start: previous.start)
+            var builder = try make(after: RemoteIndex(order.partition, manifest, objects), start: start)
+            if let localBytes, localBytes != builder.byteCount {
+                return try make(after: nil, start: localStart)
+            }
             if localStart > manifest.end {
                 lost = manifest.end..<localStart
                 builder.markLost(upTo: localStart)
@@ -91,19 +103,12 @@ final class UploadSource {
         }
     }
 
-    /// Whether compaction, retention or an unclean election has made the log differ from its backup.
-    private func isOutdated(_ manifest: RemoteLogState.Manifest, localStart: Offset) throws(RemoteError)
-        -> Bool
-    {
+    /// Whether compaction or an unclean election has made the log differ from its backup, or retention has passed it.
+    private func isOutdated(_ manifest: RemoteLogState.Manifest, localStart: Offset) -> Bool {
         guard manifest.isBackup else { return false }
-        let reader = order.reader
-        if localStart > order.previous.start || reader.removalMark.offset > manifest.end { return true }
-        if reader.history.epoch(at: manifest.end + -1) ?? manifest.lastEpoch != manifest.lastEpoch {
-            return true
-        }
-        return try RemoteError.wrapping { () throws(LogError) in
-            try reader.exactByteCount(from: localStart, bound: manifest.end)
-        } != manifest.byteCount
+        if Canary.uploadsAgainAfterRetention.isChosen, localStart > order.previous.start { return true }
+        return localStart >= manifest.end || order.reader.removalMark.offset > manifest.end
+            || order.reader.history.epoch(at: manifest.end + -1) ?? manifest.lastEpoch != manifest.lastEpoch
     }
 
     /// - Returns: whether the segment is complete.

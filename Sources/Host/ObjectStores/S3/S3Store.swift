@@ -49,9 +49,22 @@ struct S3Store {
         let objects = keys.map { "<Object><Key>\(root)\($0)</Key></Object>" }.joined()
         let body =
             "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Quiet>true</Quiet>\(objects)</Delete>"
-        _ = try send(
-            S3Client.Call(
-                method: "POST", query: ["delete": ""], body: Array(body.utf8), result: "DeleteResult"))
+        do throws(ObjectError) {
+            _ = try send(
+                S3Client.Call(
+                    method: "POST", query: ["delete": ""], body: Array(body.utf8), result: "DeleteResult"))
+        } catch {
+            // Some stores lack DeleteObjects, and a policy can deny it alone. If the time runs out here, the next
+            // collection lists only the keys that are left.
+            guard error.reason == .refused else { throw error }
+            for key in keys {
+                do throws(ObjectError) {
+                    _ = try send(S3Client.Call(method: "DELETE", key: root + key))
+                } catch {
+                    guard error.reason == .notFound else { throw error }
+                }
+            }
+        }
     }
 
     private func list(_ prefix: String, after: String?) throws(ObjectError) -> ObjectResponse {

@@ -1,0 +1,44 @@
+import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// A cluster's notice that it has taken over another history, and uses objects of it. Unlike a lease, it does not
+/// expire. While two clusters claim a history, neither deletes anything there.
+struct HistoryClaim {
+    private let source: RemoteSource
+    private let holder: UUID128
+    /// The claims of these histories are this cluster's own.
+    private let lineage: Set<String>
+    private let steps: BucketSteps
+
+    init(on source: RemoteSource, by holder: UUID128, sources: [RemoteSource], _ steps: BucketSteps) {
+        (self.source, self.holder, self.steps) = (source, holder, steps)
+        lineage = Set(([holder] + sources.map(\.history)).map { "\($0)" })
+    }
+
+    private var prefix: String { BucketLayout(source.history).claims }
+
+    /// - Parameter next: receives the key of another cluster's claim, if there is one.
+    func findRival(then next: @escaping (String?) -> Void) {
+        if Canary.ignoresClaims.isChosen { return next(nil) }
+        steps.list(prefix, at: source.url, where: { !lineage.contains(BucketLayout.fileName(of: $0)) }) {
+            next($0.first)
+        }
+    }
+
+    /// Call before `findRival`, so that at least one of two clusters sees the other.
+    func write(then next: @escaping () -> Void) {
+        steps.send(.put(prefix + "\(holder)", []), at: source.url) { _ in next() }
+    }
+
+    /// Keeps the claim while the history has records, and then removes it.
+    func renew(then next: @escaping (_ rival: String?) -> Void) {
+        steps.send(.listDirectories(prefix: BucketLayout(source.history).topics), at: source.url) { topics in
+            guard topics.keys.isEmpty else { return write { findRival(then: next) } }
+            steps.list(prefix, at: source.url, where: { _ in true }) { keys in
+                steps.delete(keys[...], at: source.url) { next(nil) }
+            }
+        }
+    }
+}
