@@ -12,7 +12,8 @@ enum Layer: String, CaseIterable {
     case base = "Base", protocols = "Protocol", storage = "Storage", machines = "Machines", client = "Client", broker = "Broker"
     case host = "Host", simulation = "Simulation", programs = "Programs"
 
-    var height: Int { Self.allCases.firstIndex(of: self)! }
+    /// `simulate` runs the simulator, which runs the code of the commands.
+    var height: Int { Self.allCases.firstIndex(of: self == .simulation ? .programs : self)! }
 }
 
 enum Kind { case library, c, cxx(links: String), system(pkgConfig: String, apt: String), program }
@@ -153,12 +154,12 @@ let modules: [Module] = [
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
-                                    "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication", "JSONValues"],
+                                    "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication", "JSONValues", "Client", "Admin", "PlacementAdmin"],
          packages: ["HashTreeCollections"]),
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
     Module(layer: .programs, name: "Admin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Records", "Client"]),
-    Module(layer: .programs, name: "PlacementAdmin", optimization: .off, uses: ["Vocabulary", "Messages", "Metadata", "Client", "Admin"]),
+    Module(layer: .programs, name: "PlacementAdmin", optimization: .off, uses: ["Vocabulary", "Wire", "Messages", "Metadata", "Client", "Admin"]),
     Module(layer: .programs, name: "SecurityAdmin", optimization: .off, uses: ["Vocabulary", "Messages", "Metadata", "Cryptography", "Authentication", "Client", "Admin"]),
     Module(layer: .programs, name: "ClientRuntime", uses: ["Admin", "Vocabulary", "CLinux", "Wire", "Messages", "Records", "ZooKeeper", "Client", "Platform", "TLS", "CJansson", "JSONValues"]),
     Module(layer: .programs, name: "SchemaClient", optimization: .size,

@@ -15,13 +15,22 @@ package final class Cluster {
     /// So many nodes, from the first on, have no broker role.
     var controllerOnlyCount = 0
     package private(set) var clients: [ZnodeClient] = []
+    /// False once their history has been checked.
+    var hasZnodeClients = true
     package let kafka: KafkaWorkload
     package private(set) var kafkaClients: [KafkaClient] = []
     private var checker = ReplicaChecker()
     private var partitionChecker: PartitionChecker
     private var occasions = OccasionWatch()
-    /// Nil in runs without compacted topics.
-    var compaction: CompactionWorkload?
+    private var features = FeatureWatch()
+    /// Nil in runs without topics of the ledger.
+    var topics: TopicWorkload?
+    /// The command that is running.
+    var commandSession: CommandSession?
+    /// What new Kafka clients log in as. Nil: the listener has no SASL.
+    var kafkaUser: SimulatedUser?
+    /// The newest history id that any broker has had.
+    private(set) var history: UUID128?
     /// Nil in runs without share groups.
     var shares: ShareWorkload?
     /// Nil in runs without tiered storage.
@@ -83,6 +92,7 @@ package final class Cluster {
         let client = KafkaClient(
             number: kafkaClients.count + 1, workload: kafka, network: network, servers: brokerNodes.map(\.host),
             port: port, isWorker: isWorker, line: line)
+        client.user = kafkaUser
         kafkaClients.append(client)
         return client
     }
@@ -125,10 +135,11 @@ package final class Cluster {
             node.takeTurn(life: life, loop: loop)
             access?.checker.observe(node)
             if node.topologyVersion != version, let offset = node.topology?.image.lastOffset, offset > newestMetadata {
-                newestMetadata = offset
+                (newestMetadata, history) = (offset, node.topology?.image.history?.id)
                 partitionChecker.look(at: nodes, world: world)
             }
-            if let probe = node.probe {
+            // Only the first loop changes the metadata replica.
+            if loop == 0, let probe = node.probe {
                 checker.look(at: node, probe, world: world)
                 for occasion in occasions.look(at: node, probe) { onOccasion?(occasion) }
             }
@@ -138,13 +149,14 @@ package final class Cluster {
         case .client(let number) where number >= KafkaClient.firstHost:
             kafkaClients[number - KafkaClient.firstHost].clockRang()
         case .client(let number) where number >= StickySession.firstHost: stickySessions[number - StickySession.firstHost].tick()
-        case .client(let number): clients[number - 1].clockRang()
+        case .client(let number): if hasZnodeClients { clients[number - 1].clockRang() }
         case .fault(let fault): onFault?(fault)
         case .timer(let id): world.fire(timer: id)
         case .inspect:
             for node in nodes { node.probe?.checkInvariants() }
             partitionChecker.look(at: nodes, world: world)
-            compaction?.checkInSyncReplicas()
+            topics?.checkInSyncReplicas()
+            features.look(at: self)
             onInspect?()
             inspect(everyMs: inspectEveryMs)
         }
@@ -157,12 +169,14 @@ package final class Cluster {
             for (host, notice) in notices {
                 if host == QuorumOperator.host {
                     quorumOperator?.take(notice)
+                } else if host == CommandSession.host {
+                    commandSession?.take(notice)
                 } else if host >= .client(KafkaClient.firstHost) {
                     kafkaClients[host.number - HostID.client(KafkaClient.firstHost).number].take(notice)
                 } else if host >= .client(StickySession.firstHost) {
                     stickySessions[host.number - HostID.client(StickySession.firstHost).number].handle(notice)
                 } else if host.number > 1000 {
-                    clients[host.number - 1001].take(notice)
+                    if hasZnodeClients { clients[host.number - 1001].take(notice) }
                 } else {
                     node(host.number).take(notice)
                 }
@@ -208,6 +222,17 @@ package final class Cluster {
 
     func isInSync(_ partition: Partition, on node: SimulatedNode) -> Bool { partitionChecker.isInSync(partition, on: node) }
 
+    func noteLedgerTopics(_ specs: [TopicSpec]) {
+        partitionChecker.ledgerTopics = Set(specs.map(\.name))
+        partitionChecker.uncleanTopics = Set(specs.filter(\.isUnclean).map(\.name))
+        kafka.pinnedTopics = partitionChecker.uncleanTopics
+    }
+
+    func highestHighWatermark(of id: TopicPartition) -> Offset? {
+        partitionChecker.look(at: nodes, world: world)
+        return newestImage?.topicIDs[id.topic].map { partitionChecker.highest[TopicIDPartition(topic: $0, partition: id.partition)] ?? 0 }
+    }
+
     /// Whether some committed records may exist on this broker alone.
     func holdsOnlyCopy(_ node: SimulatedNode) -> Bool { partitionChecker.holdsOnlyCopy(node) }
 
@@ -215,7 +240,7 @@ package final class Cluster {
     func storageChanged(on node: SimulatedNode) {
         checker.forget(broker: node.number)
         partitionChecker.forgetCopies(on: node)
-        compaction?.storageChanged()
+        topics?.storageChanged()
     }
 
     /// A quorum recovery rewrites the metadata log. What clients were promised still holds.

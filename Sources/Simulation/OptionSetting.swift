@@ -27,13 +27,7 @@ package struct OptionSetting {
         var all: [String: Setter] = [:]
         all["base"] = { $1 == "minimal" ? $0.minimize() : nil }
         all["faults"] = { $0.faults.choose(named: $1) ? () : nil }
-        all["closesLogs"] = { options, value in
-            guard value == "true" else { return nil }
-            options.properties["log.idle.close.min.replicas"] = "0"
-            options.properties["log.flush.offset.checkpoint.interval.ms"] = "15"
-            options.properties["replica.high.watermark.checkpoint.interval.ms"] = "15"
-            return ()
-        }
+        all["closesLogs"] = { $1 == "true" ? $0.closeIdleLogs() : nil }
         all["voters"] = number(\.voters, min: 1)
         all["brokers"] = number(\.brokers, min: 1)
         all["separateControllers"] = plain(\.hasSeparateControllers)
@@ -73,10 +67,19 @@ package struct OptionSetting {
         all["storeFaults"] = { $1 == "none" ? $0.store.faults.removeAll() : list(\.store.faults)(&$0, $1) }
         all["storeLatencyMs"] = number(\.store.latencyMs, min: 1)
         all["tiering"] = { $1 == "true" ? $0.enableTiering() : nil }
-        all["tieredTopics"] = list(\.tiering.topics)
-        all["tieredTransactors"] = number(\.tiering.transactionalProducers)
-        all["tieredPauseMs"] = number(\.tiering.pauseMs, min: 1)
-        all["lastingOutage"] = plain(\.tiering.hasLastingOutage)
+        all["tieredTopics"] = list(\.workload.topics.tieredTopics)
+        all["tieredTransactors"] = number(\.workload.topics.transactionalProducers)
+        all["tieredPauseMs"] = number(\.workload.topics.pauseMs, min: 1)
+        all["lastingOutage"] = { options, text in
+            Bool(text).map { options.tiering.lastingFault = $0 ? .outage : nil }
+        }
+        all["lastingStoreFault"] = { options, text in
+            [StoreOptions.Fault.outage, .hang, .throttle].first { $0.rawValue == text }.map {
+                options.tiering.lastingFault = $0
+            }
+        }
+        all["trial"] = plain(\.tiering.hasTrial)
+        all["refusesDeletes"] = plain(\.tiering.refusesDeletes)
         all["restore"] = setter(\.tiering.restore, parse: TieringOptions.Restore.init)
         all["restoredBrokers"] = number(\.tiering.restoredBrokers, min: 1)
         return all
@@ -123,19 +126,30 @@ package struct OptionSetting {
         all["deletes"] = plain(\.workload.kafka.deletes)
         all["moves"] = plain(\.workload.kafka.moves)
         all["compaction"] = { options, text in
+            Bool(text).map { $0 ? options.enableCompaction() : options.disableCompaction() }
+        }
+        all["policies"] = list(\.workload.topics.keyedPolicies)
+        all["keyedTransactors"] = number(\.workload.topics.transactionalProducers)
+        all["keyedPauseMs"] = number(\.workload.topics.pauseMs, min: 1)
+        all["adminPauseMs"] = number(\.workload.topics.operatorPauseMs, min: 1)
+        all["reassigns"] = { options, text in
             Bool(text).map {
-                if $0 { options.enableCompaction() } else { options.workload.compaction.isEnabled = false }
+                options.workload.topics.actions =
+                    options.workload.topics.actions.filter { $0 != .reassign } + ($0 ? [.reassign] : [])
             }
         }
-        all["policies"] = list(\.workload.compaction.policies)
-        all["keyedTransactors"] = number(\.workload.compaction.transactionalProducers)
-        all["keyedPauseMs"] = number(\.workload.compaction.pauseMs, min: 1)
-        all["adminPauseMs"] = number(\.workload.compaction.adminPauseMs, min: 1)
-        all["reassigns"] = plain(\.workload.compaction.reassigns)
-        all["segmentMs"] = number(\.workload.compaction.segmentMs, min: 1)
-        all["retentionMs"] = number(\.workload.compaction.retentionMs)
-        all["deleteRetentionMs"] = number(\.workload.compaction.deleteRetentionMs)
-        all["absenceMaxMs"] = number(\.workload.compaction.absenceMaxMs, min: 1)
+        all["actions"] = {
+            $1 == "none" ? $0.workload.topics.actions.removeAll() : list(\.workload.topics.actions)(&$0, $1)
+        }
+        all["topic"] = { options, text in
+            TopicSpec("shared.\(options.workload.topics.specs.count)", features: text).map {
+                options.workload.topics.specs.append($0)
+            }
+        }
+        all["segmentMs"] = duration(\.workload.topics.segmentMs, min: 1)
+        all["retentionMs"] = duration(\.workload.topics.retentionMs)
+        all["deleteRetentionMs"] = duration(\.workload.topics.deleteRetentionMs)
+        all["absenceMaxMs"] = number(\.workload.topics.absenceMaxMs, min: 1)
         return all
     }
 
@@ -143,20 +157,26 @@ package struct OptionSetting {
         var all: [String: Setter] = [:]
         all["shares"] = { options, text in
             Bool(text).map {
-                if $0 { options.enableShares() } else { options.workload.shares.isEnabled = false }
+                if $0 {
+                    options.enableShares()
+                } else {
+                    (options.workload.shares.isEnabled, options.workload.topics.hasTaskTopics) = (
+                        false, false
+                    )
+                }
             }
         }
-        all["shareTopics"] = list(\.workload.shares.topics)
+        all["shareTopics"] = list(\.workload.topics.taskTopics)
         all["shareGroups"] = number(\.workload.shares.groupCount, min: 1)
         all["shareMembers"] = number(\.workload.shares.members, min: 1)
-        all["shareTransactors"] = number(\.workload.shares.transactionalProducers)
+        all["shareTransactors"] = number(\.workload.topics.transactionalProducers)
         all["sharePauseMs"] = number(\.workload.shares.consumerPauseMs, min: 1)
-        all["taskPauseMs"] = number(\.workload.shares.producerPauseMs, min: 1)
-        all["shareAdminPauseMs"] = number(\.workload.shares.adminPauseMs, min: 1)
+        all["taskPauseMs"] = number(\.workload.topics.pauseMs, min: 1)
+        all["shareAdminPauseMs"] = number(\.workload.topics.operatorPauseMs, min: 1)
         all["sharePartitions"] = { options, text in
-            range(\.workload.shares.partitions)(&options, text).flatMap {
-                options.workload.shares.partitions.lowerBound > 0
-                    && options.workload.shares.partitions.upperBound <= 100 ? () : nil
+            range(\.workload.topics.taskPartitions)(&options, text).flatMap {
+                options.workload.topics.taskPartitions.lowerBound > 0
+                    && options.workload.topics.taskPartitions.upperBound <= 100 ? () : nil
             }
         }
         all["shareOperations"] = list(\.workload.shares.operations)
@@ -181,6 +201,11 @@ package struct OptionSetting {
         _ path: WritableKeyPath<SimulationOptions, Value>, min: Value = 0
     ) -> Setter {
         setter(path) { Value($0).flatMap { $0 >= min ? $0 : nil } }
+    }
+
+    private static func duration(_ path: WritableKeyPath<SimulationOptions, Int64?>, min: Int64 = 0) -> Setter
+    {
+        { options, text in Int64(text).flatMap { $0 >= min ? $0 : nil }.map { options[keyPath: path] = $0 } }
     }
 
     /// `A..B`

@@ -10,8 +10,7 @@ package final class Simulation {
         package let failure: SimulationFailure?
         package let counters: WorkloadCounters
         package let kafka: KafkaCounters
-        /// Empty in runs without compacted topics.
-        package let compaction: [CompactionOptions.Policy: CompactionCoverage]
+        package let compaction: CompactionCoverage
         /// Nil in runs without share groups.
         package let shares: ShareCoverage?
         /// Nil in runs without share groups.
@@ -21,6 +20,9 @@ package final class Simulation {
         /// Nil outside the liveness mode.
         package let gaps: ProgressGaps?
         package let tiering: TieringCoverage
+        package let pairs: PairCoverage
+        /// In the topics of the ledger.
+        package let ledgerRecords: Int
         package let happenings: Int
         package let virtualMs: Int64
         /// Parts of the history that were too entangled to decide.
@@ -33,9 +35,11 @@ package final class Simulation {
     package let options: SimulationOptions
     package let cluster: Cluster
     private let plan: FaultPlan
+    private let commands: CommandRunner
     private var undecided = 0
     private var gaps: ProgressGaps?
     private var world: World { cluster.world }
+    private var steps: Operator { Operator(cluster: cluster, background: plan, simulation: options) }
     private var hasOperatorFaults: Bool { !options.faults.operations.faults.isEmpty }
 
     /// How long a cluster may take to come to order once nothing goes wrong any more: connections that hang are given up after
@@ -45,45 +49,34 @@ package final class Simulation {
     package init(seed: UInt64, options: SimulationOptions? = nil, print: ((String) -> Void)? = nil) {
         self.seed = seed
         var options = options ?? SimulationOptions(seed: seed)
-        options.fitLiveness()
-        options.brokers = max(options.brokers, options.voters)
-        options.faults.electionTimeoutMs = options.electionTimeoutMs
-        options.faults.rotting = Array(options.faults.rotting.filter { $0 <= options.voters }.prefix((options.voters - 1) / 2))
-        options.dropFaultsThatExcludeShares()
-        options.fitStore()
-        if options.usesSchemas { options.startsAtInitialVersion = false }
-        options.fitOperatorFaults()
-        options.fitSeparateControllers()
-        options.fitCompaction()
-        options.fitShareReplicas()
-        // A leader tells by its own clock how long a node lives.
-        if options.faults.kinds.contains(.skewClock) { options.workload.ttlNodes = 0 }
-        // What their readers were shown must be there, and nobody mends a record at once.
-        if options.workload.kafka.transactors > 0 { options.faults.kinds.removeAll { $0 == .rotRecords || $0 == .badSector } }
-        options.workload.kafka.mayRot = options.faults.kinds.contains { $0 == .rotRecords || $0 == .badSector }
+        options.fit()
         self.options = options
         let world = World(seed: seed, brokers: self.options.brokers)
         world.trace.print = print
         cluster = Cluster(world: world, network: self.options.network, workload: self.options.workload)
         plan = FaultPlan(self.options.faults, on: cluster)
+        commands = CommandRunner(options.workload.topics, cluster: cluster)
         SimulatedBroker.build(cluster, self.options)
     }
 
     package func run() -> Result {
         comeUp()
-        var tiering = TieringCoverage()
-        if options.tiering.isEnabled, let store = cluster.store {
-            tiering = TieringScenario(Operator(cluster: cluster, background: plan, simulation: options), store: store).run()
-        } else {
-            goWrong()
-            comeToOrder()
-            finish()
-        }
+        let backup = cluster.store.flatMap { store in cluster.topics.map { BackupPhases(steps, topics: $0, store: store) } }
+        goWrong()
+        plan.heal()
+        commands.finish()
+        backup?.runIncidents()
+        comeToOrder()
+        finish()
+        if world.failure == nil { backup?.end() }
+        var tiering = cluster.topics?.coverage ?? TieringCoverage()
+        if let backup { tiering.add(backup.coverage) }
         return Result(
             seed: seed, options: options, digest: world.digest, failure: world.failure,
             counters: cluster.workload.counters, kafka: cluster.kafka.counters,
-            compaction: cluster.compaction?.coverage ?? [:], shares: cluster.shares?.coverage,
-            queueChanges: cluster.shares?.changeCoverage, access: cluster.access?.checker.coverage, gaps: gaps, tiering: tiering, happenings: world.happenings,
+            compaction: cluster.topics?.compactionCoverage ?? CompactionCoverage(), shares: cluster.shares?.coverage,
+            queueChanges: cluster.shares?.changeCoverage, access: cluster.access?.checker.coverage, gaps: gaps, tiering: tiering,
+            pairs: world.overlaps.pairs, ledgerRecords: cluster.topics?.logs.reduce(0) { $0 + $1.entries.count { $0.offset != nil } } ?? 0, happenings: world.happenings,
             virtualMs: world.now.nanoseconds / 1_000_000, undecided: undecided, trace: world.trace.lines)
     }
 
@@ -101,16 +94,21 @@ package final class Simulation {
     }
 
     private func goWrong() {
-        if options.liveness.isEnabled { return gaps = LivenessScenario(cluster: cluster, plan: plan, options: options).run() }
-        if hasOperatorFaults { return Operator(cluster: cluster, background: plan, simulation: options).carryOutFaults() }
-        cluster.compaction?.awaitTopics()
+        if hasOperatorFaults {
+            steps.awaitRepair()
+            // Internal topics get their full replication factor only if all brokers have registered.
+            for client in cluster.kafkaClients { client.start() }
+        }
+        cluster.topics?.createTopics()
         cluster.shares?.awaitSetUp()
+        if options.liveness.isEnabled { return gaps = LivenessScenario(cluster: cluster, plan: plan, options: options).run() }
+        steps.carryOutFaults()
+        guard !hasOperatorFaults || cluster.topics != nil, world.failure == nil else { return }
         plan.begin()
-        cluster.run(forMs: options.faultyMs)
+        commands.run(forMs: options.faultyMs)
     }
 
     private func comeToOrder() {
-        plan.heal()
         for client in cluster.clients { client.isSteady = true }
         demand("the cluster converges after the faults end", withinMs: Self.convergenceMs) {
             cluster.leader != nil && cluster.clients.allSatisfy(\.isConnected)
@@ -122,7 +120,8 @@ package final class Simulation {
         demand("every ZooKeeper client completes a write", withinMs: 15_000) {
             cluster.clients.allSatisfy { $0.lastWriteAt.map { $0 > since } ?? false }
         }
-        cluster.compaction?.stopClients()
+        cluster.topics?.requireProgress()
+        cluster.topics?.stop()
         serveKafka()
         serveTenant()
         settleGroup()
@@ -213,10 +212,11 @@ package final class Simulation {
         demand("the metadata replicas converge", withinMs: Self.convergenceMs) { cluster.isConverged }
         if world.failure == nil { cluster.compareReplicas() }
         if options.workload.kafka.mayRot { cluster.run(forMs: 8000) }  // What has rotted is found and put back.
-        cluster.compaction?.checkAllReplicas()
+        cluster.topics?.audit()
         auditKafka()
         if world.failure == nil { cluster.comparePartitions() }
         for client in cluster.clients { client.finish() }
+        cluster.hasZnodeClients = false
         if world.failure == nil { undecided = cluster.workload.checkAll() + cluster.kafka.checkAll() }
     }
 

@@ -6,7 +6,7 @@ package struct SimulationOptions: Sendable {
     package var brokers: Int
     /// How many of the brokers vote at first; the others observe.
     package var voters: Int
-    /// The voters are controller-only nodes, and three brokers follow them. Only the liveness mode draws this.
+    /// The voters are controller-only nodes, and three brokers follow them.
     package var hasSeparateControllers = false
     package var network: NetworkOptions
     package var workload: WorkloadOptions
@@ -65,31 +65,35 @@ package struct SimulationOptions: Sendable {
         workload.kafka.isIdempotent = chance.once(in: 2)
         coldReadPercent = [0, 0, 10, 60].randomElement(using: &chance)!
         workload.kafka.isBalanced = chance.once(in: 3)
-        workload.kafka.isPipelined = !seed.isMultiple(of: 2)
-        if seed.isMultiple(of: 7) { workload.kafka.workers = Int.random(in: 2...5, using: &chance) }
-        workload.kafka.isClassic = seed.isMultiple(of: 21)
-        if seed % 11 == 6 { workload.kafka.transactors = 2 * Int.random(in: 1...2, using: &chance) }
         dataLoops = Int.random(in: 1...3, using: &chance)
         preemptOnceIn = [0, 10, 100].randomElement(using: &chance)!
         inSyncMin = Int.random(in: 1...2, using: &chance)
         restartWaitMs = chance.once(in: 3) ? nil : 0
         startsAtInitialVersion = chance.once(in: 8)
-        if seed.isMultiple(of: 4) {
-            faults.operations = OperatorOptions.drawn(from: &chance)
-            // These runs are long, and their partitions must live long enough to have something to lose.
-            (workload.clients, workload.pauseMs) = (min(workload.clients, 3), max(workload.pauseMs, 60))
-            (workload.kafka.clients, workload.kafka.deletes) = (2, chance.once(in: 4))
-        } else if chance.once(in: 4) {
-            // Slow followers leave and rejoin the ISR all the time.
-            properties["replica.lag.time.max.ms"] = "100"
-        }
-        workload.compaction = CompactionOptions.drawn(from: &chance)
-        if seed % 3 == 2 { enableCompaction() }
-        isSecured = seed % 5 == 3
-        workload.shares = ShareOptions.drawn(from: &chance)
-        if seed % 13 == 10 { enableShares() }
         liveness = LivenessOptions.drawn(seed: seed, from: &chance)
-        (store, tiering) = (StoreOptions.drawn(from: &chance), TieringOptions.drawn(from: &chance))
+        drawFeatures(from: &chance)
+    }
+
+    /// Resolves the conflicts between what the seed drew and what the command line has set.
+    mutating func fit() {
+        fitLiveness()
+        brokers = max(brokers, voters)
+        faults.electionTimeoutMs = electionTimeoutMs
+        faults.rotting = Array(faults.rotting.filter { $0 <= voters }.prefix((voters - 1) / 2))
+        if !workload.topics.hasTaskTopics, !workload.topics.specs.contains(where: \.isQueue) { workload.shares.isEnabled = false }
+        // These need the latest metadata.version, and `lateWitness` needs idle coordinators.
+        if workload.shares.isEnabled || workload.kafka.isStreams || store.isEnabled || usesSchemas {
+            startsAtInitialVersion = false
+            faults.operations.faults.removeAll { $0 == .upgrade || $0 == .lateWitness }
+        }
+        fitOperatorFaults()
+        fitSeparateControllers()
+        fitTopics()
+        // A leader tells by its own clock how long a node lives.
+        if faults.kinds.contains(.skewClock) { workload.ttlNodes = 0 }
+        // What their readers were shown must be there, and a corrupt record is not repaired at once.
+        if workload.kafka.transactors > 0 { faults.kinds.removeAll { $0 == .rotRecords || $0 == .badSector } }
+        workload.kafka.mayRot = faults.kinds.contains { $0 == .rotRecords || $0 == .badSector }
     }
 
     var brokerRoleCount: Int { hasSeparateControllers ? brokers - voters : brokers }
@@ -100,7 +104,7 @@ package struct SimulationOptions: Sendable {
         (network, workload, faults) = (NetworkOptions(), WorkloadOptions(), FaultOptions())
         (faultyMs, electionTimeoutMs, snapshotBytes, syncMicroseconds) = (3000, 300, 20 << 20, 200...2000)
         (coldReadPercent, preemptOnceIn, restartWaitMs, startsAtInitialVersion) = (0, 0, 0, false)
-        isSecured = false
+        (isSecured, usesSchemas, hasSeparateControllers, liveness.isEnabled) = (false, false, false, false)
         (store, tiering) = (StoreOptions(), TieringOptions())
         (workload.clients, workload.napOnceIn) = (0, 0)
         (workload.kafka.topics, workload.kafka.replicas) = (1, 3)
@@ -126,10 +130,11 @@ package struct SimulationOptions: Sendable {
             + "\(snapshotBytes) bytes, latency \(network.latencyMicroseconds) us, syncs \(syncMicroseconds) us, cold reads \(coldReadPercent) %, window \(network.windowBytes) bytes"
             + ", \(dataLoops) data loops, \(workload.kafka.replicas) replicas, min ISR \(inSyncMin), restart wait \(restartWaitMs.map { "\($0) ms" } ?? "default")\(startsAtInitialVersion ? ", metadata.version 1" : ""), operator faults \(faults.operations.faults.map(\.rawValue)), properties \(properties)"
             + (hasSeparateControllers ? ", separate controllers" : "")
-            + (isSecured ? ", secured" : "") + (workload.compaction.isEnabled ? ", \(workload.compaction)" : "")
+            + (isSecured ? ", secured" : "") + (usesSchemas ? ", schemas" : "")
+            + ", topics \(workload.topics.specs), actions \(workload.topics.actions.map(\.rawValue))"
             + (workload.shares.isEnabled ? ", \(workload.shares)" : "")
             + liveness.descriptionIfEnabled + tieringDescription
     }
 
-    private var tieringDescription: String { (store.isEnabled ? ", \(store)" : "") + (tiering.isEnabled ? ", \(tiering)" : "") }
+    private var tieringDescription: String { store.isEnabled ? ", \(store), \(tiering)" : "" }
 }

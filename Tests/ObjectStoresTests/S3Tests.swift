@@ -68,11 +68,19 @@ struct S3Tests {
         func reply(_ code: String) -> MockServer.Reply {
             .status(200, "<DeleteResult><Error><Key>root/b</Key><Code>\(code)</Code></Error></DeleteResult>")
         }
-        let server = MockServer(reply("SlowDown"), reply("NoSuchKey"), reply("AccessDenied"))
+        let server = MockServer(
+            reply("SlowDown"), reply("NoSuchKey"), reply("AccessDenied"), .status(204),
+            .error(403, "AccessDenied"))
         let store = try makeStore(server)
         try store(.delete(["a", "b"]))
-        #expect(store.failure(.delete(["a", "b"]))?.description.contains("AccessDenied, root/b") == true)
-        #expect(server.requests.count == 3)
+        #expect(store.failure(.delete(["a", "b"]))?.description.contains("AccessDenied") == true)
+        #expect(server.requests.count == 5)
+    }
+
+    @Test func aStoreWithoutDeleteObjectsGetsSingleDeletions() throws {
+        let server = MockServer(.error(400, "NotImplemented"), .status(204), .error(404, "NoSuchKey"))
+        try makeStore(server)(.delete(["a", "b"]))
+        #expect(server.requests.map { $0.hasPrefix("DELETE ") } == [false, true, true])
     }
 
     @Test func aListingContinuesAfterEmptyOrIncompletePages() throws {

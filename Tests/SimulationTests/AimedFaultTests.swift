@@ -10,6 +10,7 @@ struct AimedFaultTests {
         var options = SimulationOptions(seed: 7)
         options.brokers = 3
         options.voters = 3
+        options.dropFeatures()
         options.workload = WorkloadOptions()
         options.faults = FaultOptions()
         options.faults.kinds = kinds

@@ -17,6 +17,7 @@ struct DamageScenarioTests {
         options.electionTimeoutMs = 1000
         options.snapshotBytes = 8 << 10
         options.network = NetworkOptions()
+        options.dropFeatures()
         options.workload = WorkloadOptions()
         options.workload.clients = 9
         options.workload.pauseMs = 50

@@ -1,7 +1,8 @@
 import SimulatedDisk
-import Simulation
 import Testing
 import Vocabulary
+
+@testable import Simulation
 
 /// Clusters of real brokers, led by hand to where something went wrong once.
 struct ScenarioTests {
@@ -12,6 +13,7 @@ struct ScenarioTests {
         var options = SimulationOptions(seed: 1)
         (options.brokers, options.voters) = (3, 3)
         options.network = NetworkOptions()
+        options.dropFeatures()
         options.workload = WorkloadOptions()
         options.workload.clients = 1
         options.faults = FaultOptions()

@@ -19,6 +19,7 @@ struct SessionScenarioTests {
             options.network = NetworkOptions()
             // The system itself takes long to notice that nothing is acknowledged.
             options.network.userTimeoutMicroseconds = 20_000_000
+            options.dropFeatures()
             options.workload = WorkloadOptions()
             options.workload.pauseMs = 150
             options.workload.sessionTimeoutMs = 4000

@@ -1,5 +1,6 @@
-import Simulation
 import Testing
+
+@testable import Simulation
 
 struct ShareWorkloadTests {
     /// Any change to the broker changes what a seed does, so this takes seeds until they have had everything.
@@ -12,7 +13,7 @@ struct ShareWorkloadTests {
             options.enableShares()
             (options.voters, options.brokers) = (1, 3)
             (options.faults.kinds, options.faults.gapMs, options.faultyMs) = ([.kill], 1500, 6000)
-            options.workload.shares.adminPauseMs = 200
+            options.workload.topics.operatorPauseMs = 200
             let result = Simulation(seed: seed, options: options).run()
             try #require(result.failure == nil, "seed \(seed)")
             coverage.add(try #require(result.shares))
@@ -30,8 +31,8 @@ struct ShareWorkloadTests {
             options.minimize()
             options.enableShares()
             (options.voters, options.brokers, options.faultyMs) = (1, 1, 8000)
-            options.workload.shares.topics = [.ordinary]
-            options.workload.shares.partitions = 2...3
+            options.workload.topics.taskTopics = [.ordinary]
+            options.workload.topics.taskPartitions = 2...3
             options.workload.shares.operations = ShareOptions.Operation.allCases
             options.workload.shares.operatorPauseMs = 300
             let result = Simulation(seed: seed, options: options).run()
@@ -40,15 +41,5 @@ struct ShareWorkloadTests {
             missing.removeAll { coverage[$0] > 0 }
         }
         #expect(missing == [])
-    }
-
-    @Test func `seeds combine share groups with every kind of fault and workload`() {
-        let runs = (1...1300).map { SimulationOptions(seed: $0) }.filter(\.workload.shares.isEnabled)
-        #expect(runs.count == 100)
-        #expect(Set(runs.flatMap(\.faults.kinds)) == Set(FaultOptions.Kind.allCases))
-        #expect(runs.contains { !$0.faults.operations.faults.isEmpty })
-        #expect(
-            runs.contains { $0.workload.compaction.isEnabled && $0.workload.kafka.isBalanced && $0.isSecured }
-        )
     }
 }

@@ -15,7 +15,7 @@ struct Simulate: ParsableCommand {
 
             Examples:
               simulate --seed 42 --trace
-              simulate --seeds 1..500
+              simulate --seeds 1..500 --coverage
               simulate --seeds 1..50 --twice
               simulate --seeds 1..20 --faults reformat,kill --set voters=3
               simulate --seeds 1..100 --set liveness=true
@@ -31,6 +31,7 @@ struct Simulate: ParsableCommand {
     @Flag(help: "Print the full trace during the run.") var trace = false
     @Flag(help: "Run each seed twice and compare the digests.") var twice = false
     @Flag(help: "Print only failures and the summary.") var quiet = false
+    @Flag(help: "Print in how many runs each pair of features, faults and operator actions overlapped.") var coverage = false
     @Option(
         help:
             "Inject only these faults, comma-separated: \(FaultOptions.names.joined(separator: ", ")); or none."
@@ -69,6 +70,7 @@ struct Simulate: ParsableCommand {
         if tally.queueChanges != QueueChangeCoverage() { print("changes to queues: \(tally.queueChanges)") }
         if tally.tiering != TieringCoverage() { print("tiered storage: \(tally.tiering)") }
         if tally.gaps != ProgressGaps() { print("longest gaps in ms: \(tally.gaps)") }
+        if coverage { for line in tally.pairs.report { print(line) } }
         print(tally.line)
         if !tally.failed.isEmpty {
             print("failed seeds: \(tally.failed.map(String.init).joined(separator: " "))")
@@ -124,7 +126,7 @@ struct Simulate: ParsableCommand {
             print(
                 "seed \(seed) ok, digest \(result.digest), \(result.virtualMs / 1000) s, \(result.happenings) events, "
                     + "\(result.counters.written) znode writes, \(result.counters.lost) requests lost, \(result.counters.expired) sessions expired, "
-                    + "\(result.kafka.created) topics, \(result.kafka.produced) records, \(result.kafka.transactions) transactions"
+                    + "\(result.kafka.created) topics, \(result.kafka.produced + result.ledgerRecords) records, \(result.kafka.transactions) transactions"
             )
         }
         if twice {
@@ -188,6 +190,7 @@ private struct Tally {
     var queueChanges = QueueChangeCoverage()
     var tiering: TieringCoverage = TieringCoverage()
     var gaps = ProgressGaps()
+    var pairs = PairCoverage()
 
     mutating func add(_ result: Simulation.Result) {
         runs += 1
@@ -195,10 +198,11 @@ private struct Tally {
         happenings += result.happenings
         written += result.counters.written
         topics += result.kafka.created
-        records += result.kafka.produced
+        records += result.kafka.produced + result.ledgerRecords
         transactions += result.kafka.transactions
         undecided += result.undecided
-        for coverage in result.compaction.values { compaction.add(coverage) }
+        compaction.add(result.compaction)
+        pairs.add(result.pairs)
         if let coverage = result.shares { shares.add(coverage) }
         if let coverage = result.queueChanges { queueChanges.add(coverage) }
         tiering.add(result.tiering)

@@ -34,10 +34,13 @@ struct PartitionChecker {
         let partition: TopicIDPartition
     }
 
+    /// Their records may be deleted, and `RecordLedger` judges their log start offsets.
+    var ledgerTopics: Set<String> = []
+    var uncleanTopics: Set<String> = []
     private var leaders: [TopicIDPartition: [LeaderEpoch: Int]] = [:]
     private var committed: [TopicIDPartition: [Int64: Batch]] = [:]
     /// The highest high watermark that any replica knew.
-    private var highest: [TopicIDPartition: Offset] = [:]
+    private(set) var highest: [TopicIDPartition: Offset] = [:]
     private var cursors: [Replica: Cursor] = [:]
     /// The newest metadata that any broker has had.
     private var newest: ClusterImage?
@@ -53,7 +56,7 @@ struct PartitionChecker {
         for node in nodes {
             guard let topology = node.topology else { continue }
             if topology.image.lastOffset > newest?.lastOffset ?? -1 { newest = topology.image }
-            replicas += Self.partitions(of: topology).map { (node, $0) }
+            replicas += partitions(of: topology).map { (node, $0) }
             if node.committedRecordsTruncated > 0, !node.mayTruncateCommitted {
                 world.fail("committed records are not truncated", "broker \(node.number) truncated \(node.committedRecordsTruncated)")
             }
@@ -81,7 +84,7 @@ struct PartitionChecker {
     /// Describes the in-sync replicas that do not know their partition's high watermark.
     func staleHighWatermarks(on nodes: [SimulatedNode]) -> [String] {
         nodes.flatMap { node in
-            (node.topology.map(Self.partitions) ?? []).compactMap { partition -> String? in
+            (node.topology.map(partitions(of:)) ?? []).compactMap { partition -> String? in
                 guard isInSync(partition, on: node), let known = highest[partition.key], partition.highWatermark < known else { return nil }
                 return "\(partition.id) has high watermark \(partition.highWatermark) instead of \(known) on \(partition.isLed ? "leader" : "follower") \(node.number), log end \(partition.logEnd)"
             }
@@ -103,7 +106,7 @@ struct PartitionChecker {
         comparesBytes = true
         look(at: nodes, world: world)
         for node in nodes {
-            for partition in node.topology.map(Self.partitions) ?? [] where isInSync(partition, on: node) {
+            for partition in node.topology.map(partitions(of:)) ?? [] where isInSync(partition, on: node) {
                 guard let gap = cursors[Replica(broker: node.number, partition: partition.key)]?.gap else { continue }
                 world.fail("an in-sync replica has no gaps", "\(partition.id) lacks offset \(gap) on broker \(node.number)")
             }
@@ -114,7 +117,7 @@ struct PartitionChecker {
     func checkLeaders(_ nodes: [SimulatedNode], world: World) {
         for node in nodes {
             guard let topology = node.topology else { continue }
-            for partition in Self.partitions(of: topology) where partition.isLed {
+            for partition in partitions(of: topology) where partition.isLed {
                 guard let known = highest[partition.key], partition.highWatermark < known else { continue }
                 world.fail(
                     "the leader's high watermark never decreases",
@@ -123,9 +126,9 @@ struct PartitionChecker {
         }
     }
 
-    private static func partitions(of topology: Topology) -> [Partition] {
+    private func partitions(of topology: Topology) -> [Partition] {
         topology.byID.values.flatMap { $0.partitions.compactMap { $0 } }
-            .filter { $0.offlineReason == nil && $0.id.topic != TieringOptions.Topic.unclean.name }.sorted { $0.key < $1.key }
+            .filter { $0.offlineReason == nil && !uncleanTopics.contains($0.id.topic) }.sorted { $0.key < $1.key }
     }
 
     private mutating func look(at partition: Partition, on node: SimulatedNode, _ world: World) {
@@ -162,7 +165,7 @@ struct PartitionChecker {
         guard let disk = partition.disk.disk as? SimulatedDisk else { invariantFailed("\(partition.id) is not on a simulated disk") }
         let segments = disk.paths(in: "\(partition.id)").filter { $0.hasSuffix(".log") && $0 >= cursor.segment }
         // Of the topics that are compared, only these have their records deleted.
-        let deletedEnd = partition.id.topic == ShareOptions.Topic.expiring.name || partition.tier.isTiered ? partition.reader?.startOffset.value ?? 0 : 0
+        let deletedEnd = ledgerTopics.contains(partition.id.topic) || partition.tier.isTiered || partition.tier.log != nil ? partition.reader?.startOffset.value ?? 0 : 0
         for segment in segments {
             if segment != cursor.segment { (cursor.segment, cursor.position) = (segment, 0) }
             guard let bytes = disk.bytes(of: segment) else { return }

@@ -3,7 +3,7 @@ import Metadata
 import Partitions
 import Vocabulary
 
-/// What the compaction and share workloads have in common.
+/// What the workloads have in common.
 extension Cluster {
     /// By default in the newest metadata of any running broker.
     func state(of topic: String, partition: Int32 = 0, in image: ClusterImage? = nil) -> PartitionState? {

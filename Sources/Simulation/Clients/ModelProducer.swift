@@ -4,23 +4,6 @@ import Records
 import Vocabulary
 import Wire
 
-/// A partition, which chooses the records of a `ModelProducer` and keeps track of them.
-protocol ProducerTarget: AnyObject {
-    var topicName: String { get }
-    var partition: Int32 { get }
-    /// False for a partition that is yet to be added to its topic.
-    var exists: Bool { get }
-
-    /// - Returns: what to call with the batch's base offset, once it is acknowledged.
-    func append(_ count: Int, to builder: inout BatchBuilder, in transaction: ModelTransaction?) -> (Int64) ->
-        Void
-    func transactionEnded(isCommitted: Bool)
-}
-
-extension ProducerTarget {
-    var id: TopicPartition { TopicPartition(topic: topicName, partition: partition) }
-}
-
 /// Writes to its targets with acks=all, each batch with a random codec.
 final class ModelProducer: ClientDriver {
     enum Kind {
@@ -34,7 +17,7 @@ final class ModelProducer: ClientDriver {
     }
 
     private struct PendingBatch {
-        let target: any ProducerTarget
+        let target: RecordLedger
         let bytes: [UInt8]
         let didAppend: (Int64) -> Void
     }
@@ -43,7 +26,7 @@ final class ModelProducer: ClientDriver {
         let outcome = ModelTransaction()
         let commits: Bool
         var batchesLeft: Int
-        var partitions: [any ProducerTarget] = []
+        var partitions: [RecordLedger] = []
     }
 
     let pauseMs: Int
@@ -51,7 +34,7 @@ final class ModelProducer: ClientDriver {
     private(set) var succeededAt = Instant(nanoseconds: 0)
     private unowned let cluster: Cluster
     private let kind: Kind
-    private let targets: [any ProducerTarget]
+    private let targets: [RecordLedger]
     private let transactionalID: String?
     private let scratch = CodecScratch()
     private let coordinator: CoordinatorConnection
@@ -59,6 +42,7 @@ final class ModelProducer: ClientDriver {
     private var sequences: [TopicPartition: Int32] = [:]
     private var pending: PendingBatch?
     private var transaction: Transaction?
+    private var startedAt: Instant = Instant(nanoseconds: 0)
     private var idleUntil = Instant(nanoseconds: 0)
 
     private static let timeoutMs: Int64 = 3000
@@ -66,7 +50,7 @@ final class ModelProducer: ClientDriver {
 
     /// One plain and one idempotent producer, and transactional ones of both protocols in turn.
     static func all(
-        named prefix: String, transactional count: Int, targets: [any ProducerTarget], cluster: Cluster,
+        named prefix: String, transactional count: Int, targets: [RecordLedger], cluster: Cluster,
         pauseMs: Int
     ) -> [ModelProducer] {
         let transactional: [Kind] = (0..<count).map {
@@ -77,7 +61,7 @@ final class ModelProducer: ClientDriver {
         }
     }
 
-    private init(_ kind: Kind, name: String, targets: [any ProducerTarget], cluster: Cluster, pauseMs: Int) {
+    private init(_ kind: Kind, name: String, targets: [RecordLedger], cluster: Cluster, pauseMs: Int) {
         self.kind = kind
         self.targets = targets
         self.cluster = cluster
@@ -88,6 +72,13 @@ final class ModelProducer: ClientDriver {
 
     func act(as client: KafkaClient) {
         guard world.now >= idleUntil || client.isSteady else { return }
+        // Its sequence numbers mean nothing to a re-created topic.
+        if pending?.target.isCertain == false
+            || targets.contains(where: { $0.isCertain && $0.certainSince > startedAt })
+        {
+            restart()
+        }
+        guard let next = targets.filter(\.isCertain).randomElement(using: &world.workload) else { return }
         if kind != .plain, identity == nil { return initialize(client) }
         if kind != .plain, !client.isSteady, world.workload.once(in: 40) {
             // Either leaves the transaction open, sometimes until it times out, or abandons it.
@@ -98,7 +89,7 @@ final class ModelProducer: ClientDriver {
             transaction = Transaction(commits: !world.workload.once(in: 3), batchesLeft: world.random(1...4))
         }
         if let transaction, transaction.batchesLeft == 0 { return end(transaction, client) }
-        let batch = pending ?? makeBatch(for: targets.filter(\.exists).randomElement(using: &world.workload)!)
+        let batch = pending ?? makeBatch(for: next)
         pending = batch
         if transaction?.partitions.contains(where: { $0 === batch.target }) == false {
             if kind == .transactionalV1 { return addPartition(batch.target, client) }
@@ -107,11 +98,13 @@ final class ModelProducer: ClientDriver {
         produce(batch, client)
     }
 
-    private func restart() { (identity, sequences, pending, transaction) = (nil, [:], nil, nil) }
+    private func restart() {
+        (identity, sequences, pending, transaction, startedAt) = (nil, [:], nil, nil, world.now)
+    }
 
     // MARK: - Batches
 
-    private func makeBatch(for target: any ProducerTarget) -> PendingBatch {
+    private func makeBatch(for target: RecordLedger) -> PendingBatch {
         var builder = BatchBuilder(codec: Codec.allCases.randomElement(using: &world.workload)!)
         let count = world.random(1...4)
         if let identity {
@@ -121,7 +114,7 @@ final class ModelProducer: ClientDriver {
             )
             sequences[target.id, default: 0] += Int32(count)
         }
-        let didAppend = target.append(count, to: &builder, in: transaction?.outcome)
+        let didAppend = RecordFactory(log: target).append(count, to: &builder, in: transaction?.outcome)
         return PendingBatch(target: target, bytes: builder.finish(scratch: scratch), didAppend: didAppend)
     }
 
@@ -129,13 +122,9 @@ final class ModelProducer: ClientDriver {
         let (name, index) = (batch.target.topicName, batch.target.partition)
         guard let leader = cluster.presumedLeader(of: name, partition: index), client.isConnected(to: leader)
         else { return }
-        var partition = ProduceRequest.PartitionProduceData()
-        (partition.index, partition.records) = (index, batch.bytes)
-        var topic = ProduceRequest.TopicProduceData()
-        (topic.name, topic.partitionData) = (name, [partition])
-        var request = ProduceRequest()
-        (request.transactionalId, request.topicData) = (transactionalID, [topic])
-        (request.acks, request.timeoutMs) = (-1, 2000)
+        let request = ProduceRequest(
+            topic: name, batches: [(index, batch.bytes)], transactionalID: transactionalID, timeoutMs: 2000)
+        cluster.kafka.onProduce?(leader)
         if kind == .plain { pending = nil }
         let isDeposed =
             cluster.state(of: name, partition: index).map { .broker(Int($0.leader.value)) } != leader
@@ -147,6 +136,7 @@ final class ModelProducer: ClientDriver {
                 text: "\(batch.target.id) at \(result.baseOffset), error \(result.errorCode)")
             // A deposed leader lacks the latest batches. Real clients do not return to one (KIP-320).
             if isDeposed, result.errorCode == ErrorCode.outOfOrderSequenceNumber.rawValue { return }
+            guard batch.target.certainSince <= startedAt else { return }
             if succeeded(result.errorCode, message: result.errorMessage) {
                 acknowledged(batch, at: result.baseOffset)
             }
@@ -187,7 +177,7 @@ final class ModelProducer: ClientDriver {
         }
     }
 
-    private func addPartition(_ target: any ProducerTarget, _ client: KafkaClient) {
+    private func addPartition(_ target: RecordLedger, _ client: KafkaClient) {
         guard let identity, let transactionalID else { return }
         var topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
         (topic.name, topic.partitions) = (target.topicName, [target.partition])

@@ -1,3 +1,4 @@
+import Admin
 import Messages
 import Metadata
 import SimulatedDisk
@@ -18,35 +19,39 @@ struct TopicAdmin {
         self.replicas = replicas
     }
 
+    func creation(of name: String, partitions: Int32, configs: [(name: String, value: String)])
+        -> CreateTopicsRequest
+    {
+        AdminRequests.createTopics(
+            [name], partitions: partitions,
+            replicationFactor: Int16(min(replicas.upperBound, cluster.brokerNodes.count)),
+            configs: configs, validateOnly: false, timeoutMs: 1000)
+    }
+
     func create(
-        _ name: String, partitions: Int32 = 1, configs: KeyValuePairs<String, String>,
+        _ name: String, partitions: Int32 = 1, configs: [(name: String, value: String)],
         _ client: KafkaClient, at server: HostID
     ) {
-        var topic = CreateTopicsRequest.CreatableTopic()
-        (topic.name, topic.numPartitions) = (name, partitions)
-        topic.replicationFactor = Int16(min(replicas.upperBound, cluster.brokerNodes.count))
-        var configs = Array(configs)
-        // The dead-letter topics have no retention of their own, and are read from their local logs.
-        if let store = cluster.store, let retention = configs.first(where: { $0.key == "retention.ms" }) {
-            configs += store.options.topicConfigs(retentionMs: Int64(retention.value) ?? -1)
-        }
-        topic.configs = configs.map { name, value in
-            var config = CreateTopicsRequest.CreatableTopicConfig()
-            (config.name, config.value) = (name, value)
-            return config
-        }
-        var request = CreateTopicsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 1000)
-        send(request, version: 7, client, to: server)
+        send(creation(of: name, partitions: partitions, configs: configs), version: 7, client, to: server)
     }
 
     func growTopic(_ name: String, to count: Int32, _ client: KafkaClient, at server: HostID) {
-        var topic = CreatePartitionsRequest.CreatePartitionsTopic()
-        (topic.name, topic.count, topic.assignments) = (name, count, nil)
         world.note(.world, "adding a partition", text: "to \(name)")
-        var request = CreatePartitionsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 1000)
-        send(request, version: 3, client, to: server)
+        send(
+            AdminRequests.createPartitions(name, count: count, timeoutMs: 1000), version: 3, client,
+            to: server)
+    }
+
+    func alter(
+        _ name: String, set configs: [(name: String, value: String)], _ client: KafkaClient,
+        at server: HostID,
+        then didRespond: @escaping (ErrorCode?) -> Void
+    ) {
+        world.note(.world, "altering", text: "\(name): \(configs)")
+        let request = AdminRequests.alterTopicConfigs(name, set: configs, delete: [])
+        client.ask(request, version: 1, at: server, patienceMs: Self.timeoutMs) {
+            didRespond($0.responses.first.flatMap { ErrorCode(rawValue: $0.errorCode) })
+        }
     }
 
     /// Sometimes cancels the reassignment in progress instead.
@@ -54,14 +59,10 @@ struct TopicAdmin {
         let count = world.random(replicas)
         let brokers = Array(
             cluster.brokerNodes.map(\.id.value).shuffled(using: &world.workload).prefix(count))
-        var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
-        partition.partitionIndex = index
-        partition.replicas = world.workload.once(in: 8) ? nil : brokers
-        world.note(.world, "reassigning", text: "\(name)-\(index) to \(partition.replicas ?? [])")
-        var topic = AlterPartitionReassignmentsRequest.ReassignableTopic()
-        (topic.name, topic.partitions) = (name, [partition])
-        var request = AlterPartitionReassignmentsRequest()
-        (request.topics, request.timeoutMs) = ([topic], 1000)
+        let target = world.workload.once(in: 8) ? nil : brokers
+        world.note(.world, "reassigning", text: "\(name)-\(index) to \(target ?? [])")
+        var request = AdminRequests.reassign([(name, index, target)])
+        request.timeoutMs = 1000
         send(request, version: 0, client, to: server)
     }
 
@@ -77,12 +78,10 @@ struct TopicAdmin {
         send(request, version: 2, client, to: server)
     }
 
-    func electPreferredLeader(of name: String, partition: Int32 = 0, _ client: KafkaClient, at server: HostID)
-    {
-        var topic = ElectLeadersRequest.TopicPartitions()
-        (topic.topic, topic.partitions) = (name, [partition])
-        var request = ElectLeadersRequest()
-        (request.topicPartitions, request.timeoutMs) = ([topic], 1000)
+    /// Of this partition and those before it.
+    func electPreferredLeaders(of id: TopicPartition, _ client: KafkaClient, at server: HostID) {
+        var request = AdminRequests.elect([(id.topic, Int(id.partition) + 1)], unclean: false)
+        request.timeoutMs = 1000
         send(request, version: 2, client, to: server)
     }
 

@@ -4,7 +4,7 @@ import Partitions
 import Records
 import Vocabulary
 
-/// Checks that every replica of one compacted partition, were it leader, would give the model's result.
+/// Checks that every replica of one compacted partition, were it leader, would give the ledger's result.
 final class CompactionChecker {
     private struct LastCheck {
         let partition: Partition
@@ -15,8 +15,7 @@ final class CompactionChecker {
     }
 
     private unowned let cluster: Cluster
-    private let model: PartitionModel
-    private let deleteRetentionMs: Int64
+    let log: RecordLedger
     private let scratch = CodecScratch()
     private var chance: SeededGenerator
     private var lastChecks: [BrokerID: LastCheck] = [:]
@@ -26,17 +25,17 @@ final class CompactionChecker {
 
     private static let intervalMs: Int64 = 1500
     private var world: World { cluster.world }
+    private var state: PartitionState? { cluster.state(of: log.topicName, partition: log.partition) }
 
-    init(_ model: PartitionModel, cluster: Cluster, deleteRetentionMs: Int64) {
-        self.model = model
+    init(_ log: RecordLedger, cluster: Cluster) {
+        self.log = log
         self.cluster = cluster
-        self.deleteRetentionMs = deleteRetentionMs
         chance = cluster.world.options.split()
     }
 
     /// Checks a replica as soon as it has joined the ISR, restarted or moved, and otherwise at intervals.
     func checkInSyncReplicas() {
-        guard let state = cluster.state(of: model.policy.topic) else { return }
+        guard log.isCertain, let state else { return }
         track(state)
         for id in state.isr {
             guard let (node, partition, bounds) = replica(on: id) else { continue }
@@ -57,8 +56,8 @@ final class CompactionChecker {
 
     /// Describes a replica that is out of sync, or whose last stable offset is not at the log end.
     var unsettledReplica: String? {
-        guard let state = cluster.state(of: model.policy.topic) else {
-            return "\(model.policy.topic) does not exist"
+        guard let state else {
+            return "\(log.id) does not exist"
         }
         let end = state.replicas.compactMap { replica(on: $0)?.partition.logEnd }.max()
         let unsettled = state.replicas.first { end == nil || replica(on: $0)?.bounds.lastStableOffset != end }
@@ -69,11 +68,12 @@ final class CompactionChecker {
     func checkSettledReplicas() -> String? {
         if let unsettledReplica { return unsettledReplica }
         var pending: String?
-        for id in cluster.state(of: model.policy.topic)?.replicas ?? [] {
+        for id in state?.replicas ?? [] {
             guard let scan = check(id) else { continue }
             if scan.finalPosition != scan.contents.logEnd {
                 world.fail("consumers reach the log end", "\(describe(id)): \(scan.layout)")
             }
+            if log.spec.delaysCompaction { continue }
             pending = pending ?? scan.firstRemovable.map { "\(describe(id)) has \($0): \(scan.layout)" }
         }
         return pending
@@ -91,7 +91,7 @@ final class CompactionChecker {
     }
 
     private func partition(on id: BrokerID) -> Partition? {
-        cluster.node(Int(id.value)).topology?.topic(named: model.policy.topic)?.partition(0)
+        cluster.node(Int(id.value)).topology?.topic(named: log.topicName)?.partition(log.partition)
     }
 
     private func check(_ id: BrokerID) -> ReplicaScan? {
@@ -101,14 +101,14 @@ final class CompactionChecker {
         do throws(Violation) {
             let scan = try ReplicaScan(partition, bounds: bounds, fetchBytes: fetchBytes, scratch: scratch)
             result = scan
-            try model.check(scan.contents, now: world.wallClockMs)
+            try CompactionRules(log: log).check(scan.contents)
             // After a restart, markers above the high watermark count too.
             if bounds.highWatermark == partition.logEnd, let offset = scan.firstUnterminatedBatch,
                 max(offset, scan.contents.logStart) < scan.contents.lastStableOffset
             {
                 throw Violation("a marker stays as long as its batches", "the batch at \(offset) has none")
             }
-            for event in scan.events { model.count(event) }
+            for event in scan.events { log.coverage.count(event) }
         } catch {
             world.fail(
                 error.rule, "\(describe(id)): \(error.details)" + (result.map { "; log: \($0.layout)" } ?? "")
@@ -118,13 +118,14 @@ final class CompactionChecker {
     }
 
     private func describe(_ id: BrokerID) -> String {
-        let name = "\(model.policy.topic) on broker \(id)"
+        let name = "\(log.id) on broker \(id)"
         guard let partition = partition(on: id), let reader = partition.reader else {
             return "\(name) (offline)"
         }
         let stable = reader.lastStableOffset(highWatermark: partition.highWatermark)
         return "\(name) (\(partition.isLed ? "leader" : "follower"), start \(reader.startOffset), "
-            + "last stable \(stable), high watermark \(partition.highWatermark), end \(reader.endOffset))"
+            + "last stable \(stable), high watermark \(partition.highWatermark), end \(reader.endOffset), "
+            + "\(partition.removalLimit(fenced: [], absenceMaxMs: 0, now: world.now)))"
     }
 
     // MARK: - Coverage
@@ -139,12 +140,12 @@ final class CompactionChecker {
 
     private func countChanges(of partition: Partition, on node: SimulatedNode) {
         let leftAt = outOfSyncSince.removeValue(forKey: node.id)
-        if added.remove(node.id) != nil { return model.count(.replicaAdded) }
-        if let leftAt, leftAt.adding(milliseconds: deleteRetentionMs) < world.now {
-            model.count(.longAbsence)
+        if added.remove(node.id) != nil { return log.coverage.count(.replicaAdded) }
+        if let leftAt, leftAt.adding(milliseconds: log.spec.deleteRetentionMs) < world.now {
+            log.coverage.count(.longAbsence)
         }
         if let last = lastChecks[node.id], last.life == node.life, last.partition.disk !== partition.disk {
-            model.count(.logMoved)
+            log.coverage.count(.logMoved)
         }
     }
 }

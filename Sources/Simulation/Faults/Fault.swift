@@ -44,6 +44,15 @@ package enum Fault: Sendable, Hashable {
     case removeVoter(broker: Int)
     case transferLeadership(to: Int)
 
+    var durationMs: Int64 {
+        switch self {
+        case .kill(_, let ms), .losePower(_, let ms), .stop(_, let ms), .pause(_, let ms), .isolate(_, let ms), .block(_, let ms),
+            .fillDisk(_, let ms), .slowDisk(_, _, let ms), .freezeDisk(_, let ms), .wipe(_, let ms):
+            ms
+        default: 0
+        }
+    }
+
     /// It ends another: it comes to pass when the faults are over, too.
     var isMending: Bool {
         switch self {

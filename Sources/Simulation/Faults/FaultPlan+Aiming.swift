@@ -55,6 +55,7 @@ extension FaultPlan {
             return false
         }
         counts[kind, default: 0] += 1
+        noteStrike(of: kind)
         let isInBurst = ![.powerAfterCommit, .pauseLeader, .severWriter].contains(kind) && !world.faults.once(in: 6)
         if !isInBurst {
             restsUntil[kind] = world.now.adding(milliseconds: duration(max: 2 * min(options.gapMs, 1000)))
@@ -92,6 +93,7 @@ extension FaultPlan {
         }
         officesEnded += 1
         counts[.figureEight, default: 0] += 1
+        noteStrike(of: .figureEight)
     }
 
     /// It loses what it had not synced and is back at once; those that it has told come back late.

@@ -55,7 +55,10 @@ package final class FaultPlan {
     func dealNext() {
         isNextScheduled = false
         guard !isOver else { return }
-        if let fault = deal() { strike(fault) }
+        if let kind = options.kinds.filter(\.isPeriodic).randomElement(using: &world.faults), let fault = deal(kind) {
+            noteStrike(of: kind, forMs: fault.durationMs)
+            strike(fault)
+        }
         scheduleNext()
     }
 
@@ -71,14 +74,17 @@ package final class FaultPlan {
         counts[.absence, default: 0] += 1
         let broker = Int.random(in: 1...cluster.nodes.count, using: &world.faults)
         let ms = Int64.random(in: options.absenceMs, using: &world.faults)
+        noteStrike(of: .absence, forMs: ms)
         let causes = [Fault.stop, Fault.stop, Fault.kill, Fault.losePower, Fault.isolate, Fault.pause]
         strike(causes.randomElement(using: &world.faults)!(broker, ms))
         scheduleAbsence(afterMs: ms)
     }
 
-    private func deal() -> Fault? {
-        let kinds = options.kinds.filter(\.isPeriodic)
-        guard let kind = kinds.randomElement(using: &world.faults) else { return nil }
+    func noteStrike(of kind: FaultOptions.Kind, forMs duration: Int64 = 0) {
+        world.overlaps.mark(.fault(kind.rawValue), from: world.now, to: world.now.adding(milliseconds: duration))
+    }
+
+    private func deal(_ kind: FaultOptions.Kind) -> Fault? {
         counts[kind, default: 0] += 1
         let broker = Int.random(in: 1...cluster.nodes.count, using: &world.faults)
         switch kind {

@@ -61,17 +61,9 @@ extension KafkaClient {
         _ records: [UInt8], to target: Target,
         _ answered: @escaping (ProduceResponse.PartitionProduceResponse) -> Void
     ) {
-        var data = ProduceRequest.PartitionProduceData()
-        data.index = target.place.partition
-        data.records = records
-        var topic = ProduceRequest.TopicProduceData()
-        topic.name = target.name
-        topic.topicId = target.place.topic
-        topic.partitionData = [data]
-        var request = ProduceRequest()
-        request.acks = -1
-        request.timeoutMs = [700, 5000].randomElement(using: &world.workload)!
-        request.topicData = [topic]
+        let request = ProduceRequest(
+            topic: target.name, id: target.place.topic, batches: [(target.place.partition, records)],
+            timeoutMs: world.workload.pick(700, 5000))
         workload.onProduce?(target.leader)
         // By its name it may be another topic by now, which the answer does not tell.
         ask(request, version: 13, at: target.leader) { reply in

@@ -114,6 +114,7 @@ extension KafkaClient {
     /// To brokers drawn by lot, or back where it was if it is on its way.
     private func movePartition() {
         guard let (name, topic) = workload.topics.sorted(by: { $0.key < $1.key }).randomElement(using: &world.workload),
+            !workload.pinnedTopics.contains(name),
             !topic.leaders.isEmpty
         else { return askMetadata(at: home) }
         var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()

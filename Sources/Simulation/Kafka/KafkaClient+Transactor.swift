@@ -166,15 +166,8 @@ extension KafkaClient {
         // One request for all that this leader gets, as most clients send it, or one after the other.
         let isAlone = world.workload.once(in: 3)
         let sent = batches.filter { $0.partition == next.partition || !isAlone && topic.leaders[Int($0.partition)].map(way) == leader }
-        var wanted = ProduceRequest.TopicProduceData()
-        wanted.topicId = topic.id
-        wanted.partitionData = sent.map { batch in
-            var data = ProduceRequest.PartitionProduceData()
-            (data.index, data.records) = (batch.partition, batch.bytes)
-            return data
-        }
-        var request = ProduceRequest()
-        (request.transactionalId, request.acks, request.timeoutMs, request.topicData) = (transactionalID, -1, 2000, [wanted])
+        let request = ProduceRequest(
+            topic: Self.ledger, id: topic.id, batches: sent.map { ($0.partition, $0.bytes) }, transactionalID: transactionalID, timeoutMs: 2000)
         ask(request, version: 13, at: leader) { reply in
             let refused = reply.responses.first?.partitionResponses.first { $0.errorCode != 0 }
             if let refused { return self.refusedInTransaction(refused.errorCode) }

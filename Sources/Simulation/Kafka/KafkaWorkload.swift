@@ -16,6 +16,8 @@ package final class KafkaWorkload {
     private var nextValue: Int64 = 1
     /// Topics as a broker told them last: whom to ask for what.
     var topics: [String: KnownTopic] = [:]
+    /// Their replicas must stay where they are.
+    var pinnedTopics: Set<String> = []
     private var producerIDs: Set<Int64> = []
     package private(set) var counters = KafkaCounters()
     /// Called when records are sent to a broker.

@@ -2,7 +2,8 @@ import Vocabulary
 
 /// The options of a run in which one node stays sick while the clients must make progress.
 package struct LivenessOptions: Sendable {
-    package fileprivate(set) var isEnabled = false
+    package internal(set) var isEnabled = false
+    fileprivate var isPreset = false
     package var sickness = Sickness.none
     package var victimIsController = false
     package var durationMs: Int64 = 20_000
@@ -58,9 +59,15 @@ package struct LivenessOptions: Sendable {
 }
 
 extension SimulationOptions {
-    /// Replaces what the seed drew with a fast network, fast disks and the broker's default timeouts.
+    /// Without the other workloads.
     package mutating func enableLiveness() {
-        if liveness.isEnabled { return }
+        if liveness.isPreset { return }
+        applyLivenessLimits()
+        liveness.isPreset = true
+    }
+
+    /// Replaces what the seed drew with a fast network, fast disks and the broker's default timeouts.
+    mutating func applyLivenessLimits() {
         let kept = (disks, dataLoops, preemptOnceIn, snapshotBytes)
         minimize()
         (disks, dataLoops, preemptOnceIn, snapshotBytes) = kept

@@ -27,7 +27,10 @@ struct LivenessScenario {
         let fault = inject(into: victim) + ", controller \(controller.number)"
         world.note(.world, "SICK:", text: fault)
         workload.beginMeasuring()
+        cluster.topics?.resume()
+        let start = world.now
         observe(fault, forMs: options.sickness.endsAfterMs ?? options.durationMs)
+        world.overlaps.mark(.fault("sick.\(options.sickness)"), from: start, to: world.now)
         if world.failure == nil { heal(victim, context: "after \(fault)") }
         let gaps = workload.gaps
         if world.failure == nil, options.sickness.affectsClock { reloadCoordinators(of: victim) }
@@ -93,6 +96,7 @@ struct LivenessScenario {
     }
 
     private func awaitFullISRs(meanwhile check: () -> Void = {}) {
+        cluster.topics?.resume(isSteady: true)
         cluster.require(
             "every replica rejoins the ISR", withinMs: Self.recoveryMs, everyMs: Self.checkIntervalMs
         ) {

@@ -10,13 +10,11 @@ import Vocabulary
 final class RetainedTopic {
     enum Contents: String { case records, tombstones }
 
-    static let scheduleHeader = "needletail.deliver-at"
-
     let contents: Contents
     let partitions: Range<Int32>
     private unowned let cluster: Cluster
     private var nextKey = 0
-    private var acknowledged: [Int32: [(offset: Int64, key: String)]] = [:]
+    private var acknowledged: [Int32: [(offset: Int64, key: Int)]] = [:]
 
     private var world: World { cluster.world }
     private var rule: String { "\(contents) are kept for their retention time" }
@@ -39,18 +37,18 @@ final class RetainedTopic {
 
     /// Appends one record. Some are large, and some are scheduled for a time after the end of the run.
     /// - Returns: its key.
-    func appendRecord(to builder: inout BatchBuilder) -> String {
+    func appendRecord(to builder: inout BatchBuilder) -> Int {
         nextKey += 1
         let size = world.workload.once(in: 4) ? 2 * Sickness.segmentBytesMax : 10
-        let schedule = (Array(Self.scheduleHeader.utf8), Array("\(world.wallClockMs + 3_600_000)".utf8))
+        let schedule = (KeyedRecord.scheduleHeader, Array("\(world.wallClockMs + 3_600_000)".utf8))
         builder.append(
-            timestamp: world.wallClockMs, key: Array("\(nextKey)".utf8),
+            timestamp: world.wallClockMs, key: ZnodeClient.bytes(of: Int64(nextKey)),
             value: contents == .tombstones ? nil : [UInt8](repeating: 0x78, count: size),
             headers: nextKey.isMultiple(of: 7) ? [schedule] : [])
-        return "\(nextKey)"
+        return nextKey
     }
 
-    func didAcknowledge(_ key: String, partition: Int32, offset: Int64) {
+    func didAcknowledge(_ key: Int, partition: Int32, offset: Int64) {
         acknowledged[partition, default: []].append((offset, key))
         cluster.kafka.count(\.produced)
     }
@@ -69,7 +67,7 @@ final class RetainedTopic {
     func checkReplicas() throws(Violation) {
         for (node, replica) in replicas where cluster.isInSync(replica, on: node) {
             guard let reader = replica.reader else { continue }
-            let stored = Dictionary(grouping: try Self.records(in: reader), by: \.key)
+            let stored = Dictionary(grouping: try Self.records(in: reader), by: \.record.key)
             for (offset, key) in acknowledged[replica.key.partition] ?? [] {
                 let found = stored[key]?.map(\.offset) ?? []
                 if found == [offset] { continue }
@@ -90,16 +88,18 @@ final class RetainedTopic {
         "\(replica.isLed ? "leader" : "follower") \(node.number) of \(replica.id)"
     }
 
-    private static func records(in reader: LogReader) throws(Violation) -> [TextRecord] {
+    private static func records(in reader: LogReader) throws(Violation) -> [(
+        offset: Int64, record: KeyedRecord
+    )] {
         let scratch = CodecScratch()
-        var records: [TextRecord] = []
+        var records: [(offset: Int64, record: KeyedRecord)] = []
         var position = reader.startOffset
         while position < reader.endOffset {
             let bytes: [UInt8]
             do { bytes = try reader.batches(from: position, maxBytes: 16 << 20) } catch {
                 throw Violation("an in-sync replica can be read", "\(error) at \(position)")
             }
-            let read = try TextRecord.decodeAll(bytes, scratch: scratch).filter {
+            let read = try StrictBatch.decodeAll(bytes, scratch: scratch).flatMap(\.records).filter {
                 $0.offset >= position.value
             }
             records += read

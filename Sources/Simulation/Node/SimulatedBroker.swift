@@ -16,8 +16,16 @@ enum SimulatedBroker {
     static let clusterID = "simulated-cluster-0000"
 
     /// Builds the cluster that the options ask for: machines with formatted disks, clients, an operator. Nothing runs yet.
-    static func build(_ cluster: Cluster, _ options: SimulationOptions, bucket: SimulatedBucket = SimulatedBucket()) {
+    static func build(_ cluster: Cluster, _ options: SimulationOptions) {
+        addNodes(to: cluster, options, bucket: SimulatedBucket())
+        addClients(to: cluster, options)
+    }
+
+    static func addNodes(to cluster: Cluster, _ options: SimulationOptions, bucket: SimulatedBucket) {
         if options.store.isEnabled { cluster.store = SimulatedStore(options.store, bucket: bucket, world: cluster.world) }
+        cluster.store?.logVersion = { [unowned cluster] in cluster.logVersion(in: $0, on: $1) }
+        cluster.store?.willWritePoint = { [unowned cluster] bytes throws(Violation) in try RestoreChecker.checkOffsets(ofPoint: bytes, in: cluster) }
+        if options.isSecured { cluster.kafkaUser = .app }
         if options.hasSeparateControllers { cluster.controllerOnlyCount = options.voters }
         for _ in 0..<options.brokers {
             cluster.addNode(disks: options.disks) { try boot($0, options, now: $1, seed: $2) }
@@ -31,18 +39,6 @@ enum SimulatedBroker {
             }
         }
         for node in cluster.nodes { Volumes.format(node, initialVoters: options.voters) }
-        for _ in 0..<options.workload.clients { cluster.addClient(port: zookeeperPort) }
-        for _ in 0..<options.workload.kafka.clients { cluster.addKafkaClient(port: kafkaPort) }
-        for _ in 0..<options.workload.kafka.workers { cluster.addKafkaClient(port: kafkaPort, isWorker: true) }
-        for index in 0..<options.workload.kafka.transactors { cluster.addKafkaClient(port: kafkaPort, line: Int32(index / 2)) }
-        if options.workload.compaction.isEnabled { cluster.compaction = CompactionWorkload(options.workload.compaction, cluster: cluster) }
-        if options.workload.shares.isEnabled { cluster.shares = ShareWorkload(options.workload.shares, cluster: cluster) }
-        if options.usesSchemas { cluster.schemas = SchemaWorkload(cluster: cluster) }
-        if options.isSecured {
-            for client in cluster.kafkaClients { client.user = .app }
-            // ACLs need a later metadata.version.
-            if !options.startsAtInitialVersion { cluster.access = AccessWorkload(cluster: cluster, replicas: options.workload.kafka.replicas) }
-        }
         cluster.kafka.isCoordinator = { [unowned cluster] in cluster.coordinatesGroups($0) }
         cluster.kafka.mayReachFormerLeader = { [unowned cluster] in cluster.mayReachFormerLeader(of: $0, at: $1) }
         let quorumOperator = QuorumOperator(world: cluster.world, network: cluster.network, port: kafkaPort)
@@ -55,6 +51,25 @@ enum SimulatedBroker {
         cluster.onOperator = { [unowned cluster] fault in carryOut(fault, on: cluster, by: quorumOperator) }
     }
 
+    private static func addClients(to cluster: Cluster, _ options: SimulationOptions) {
+        for _ in 0..<options.workload.clients { cluster.addClient(port: zookeeperPort) }
+        for _ in 0..<options.workload.kafka.clients { cluster.addKafkaClient(port: kafkaPort) }
+        for _ in 0..<options.workload.kafka.workers { cluster.addKafkaClient(port: kafkaPort, isWorker: true) }
+        for index in 0..<options.workload.kafka.transactors { cluster.addKafkaClient(port: kafkaPort, line: Int32(index / 2)) }
+        if case let topics = options.workload.topics, !topics.specs.isEmpty {
+            let logs = topics.specs.flatMap { spec in
+                (0..<spec.partitions.upperBound).map { RecordLedger(spec, partition: $0, hasClockSkew: topics.hasClockSkew, world: cluster.world) }
+            }
+            let others = options.liveness.isEnabled ? [] : options.workload.shares.internalPartitions
+            let workload = TopicWorkload(logs: logs, others: others, topics, cluster: cluster)
+            cluster.topics = workload
+            if options.workload.shares.isEnabled { cluster.shares = ShareWorkload(options.workload.shares, topics: workload, cluster: cluster) }
+        }
+        if options.usesSchemas { cluster.schemas = SchemaWorkload(userCount: cluster.topics == nil ? 5 : 2, cluster: cluster) }
+        // ACLs need a later metadata.version.
+        if options.isSecured, !options.startsAtInitialVersion { cluster.access = AccessWorkload(cluster: cluster, replicas: options.workload.kafka.replicas) }
+    }
+
     static func config(_ node: SimulatedNode, _ options: SimulationOptions) -> BrokerConfig {
         var config = BrokerConfig()
         // So small that it is gone round often.
@@ -62,7 +77,7 @@ enum SimulatedBroker {
         // Every second broker exhausts its budget.
         config.tailBytesMax = node.number % 2 == 0 ? 16 << 10 : 256 << 10
         config.properties = ["log.scrub.interval.ms": "1500", "log.dir.slow.sync.ms": "100"]
-        if options.liveness.isEnabled { config.properties = options.liveness.brokerProperties(brokers: options.brokerRoleCount) }
+        if options.liveness.isEnabled { config.properties = [:] }
         config.properties["min.insync.replicas"] = String(options.inSyncMin)
         // Several segments per log, so that one can go missing.
         if !options.faults.operations.faults.isEmpty { config.properties["log.roll.ms"] = "1000" }
@@ -86,9 +101,9 @@ enum SimulatedBroker {
         config.servesSchemas = options.usesSchemas
         if options.usesSchemas { config.properties.merge(SchemaWorkload.brokerProperties) { known, _ in known } }
         config.properties.merge(options.workload.shares.brokerProperties) { _, given in given }
-        config.properties.merge(options.workload.compaction.brokerProperties) { _, given in given }
+        config.properties.merge(options.workload.topics.brokerProperties) { _, given in given }
         config.properties.merge(options.store.brokerProperties) { _, given in given }
-        config.properties.merge(options.tiering.brokerProperties) { _, given in given }
+        if options.liveness.isEnabled { config.properties.merge(options.liveness.brokerProperties(brokers: options.brokerRoleCount)) { _, given in given } }
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
         if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = 10_000 }
@@ -141,6 +156,7 @@ enum SimulatedBroker {
             hasLeft: { broker.quorum.hasLeft },
             hasLostDisk: { broker.disks.contains { $0.standing == .offline } })
         booted.isCatchingUp = { broker.quorum.isCatchingUp }
+        booted.closedLogCount = { broker.metrics.control.closedLogs }
         booted.committedRecordsTruncated = { broker.metrics.byLoop.reduce(0) { $0 + $1.counters.committedRecordsTruncated } }
         return booted
     }

@@ -70,6 +70,7 @@ package final class SimulatedNode {
     /// Changes when `topology` does, which is expensive to copy.
     var topologyVersion: UInt64? { hasOldHistory ? nil : booted?.topology?.currentVersion }
     var isCatchingUp: Bool { booted?.isCatchingUp() ?? true }
+    var closedLogCount: Int { booted?.closedLogCount() ?? 0 }
     var committedRecordsTruncated: UInt64 { booted?.committedRecordsTruncated() ?? 0 }
     var id: BrokerID { BrokerID(Int32(number)) }
 

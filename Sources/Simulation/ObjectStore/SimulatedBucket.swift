@@ -3,6 +3,9 @@ import RemoteLog
 
 /// The objects of a bucket, which several clusters can share.
 final class SimulatedBucket {
+    var uploads: UploadCounter = UploadCounter()
+    /// It was emptied, and the operator has yet to reset it.
+    var isLost: Bool = false
     private var objects: [String: [UInt8]] = [:]
     /// The highest metadata offset of a manifest in each directory.
     private var manifestOffsets: [String: Int64] = [:]
@@ -19,6 +22,10 @@ final class SimulatedBucket {
             ($0, Int64(objects[$0]!.count))
         }
     }
+
+    func contains(_ key: String) -> Bool { objects[key] != nil }
+
+    func remove(where isRemoved: (String) -> Bool) { objects = objects.filter { !isRemoved($0.key) } }
 
     func markLate(_ key: String) { lateKeys.insert(key) }
 

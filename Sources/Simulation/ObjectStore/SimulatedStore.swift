@@ -7,6 +7,9 @@ final class SimulatedStore {
 
     let bucket: SimulatedBucket
     let options: StoreOptions
+    /// See `UploadCounter.add`.
+    var logVersion: (_ directory: String, _ broker: Int) -> [Int]? = { _, _ in nil }
+    var willWritePoint: (_ bytes: [UInt8]) throws(Violation) -> Void = { _ in }
     private let world: World
     private var chance: SeededGenerator
     /// Without a broker, the fault affects all of them.
@@ -28,10 +31,16 @@ final class SimulatedStore {
 
     func submit(_ request: ObjectRequest, from broker: Int, completion: @escaping (ObjectResult) -> Void) {
         let fault = currentFault(of: broker)
+        if let fault { world.overlaps.mark(.fault("store.\(fault)"), at: world.now) }
         let latencyMs = fault == .slow ? 600 : options.latencyMs
         func fail(afterMicroseconds delay: Int64) {
             world.after(microseconds: delay) {
                 completion(.failure(ObjectError(.unavailable, "simulated \(fault!)")))
+            }
+        }
+        if fault == .refusedDeletes, case .delete = request.operation {
+            return world.after(microseconds: delay(upToMs: latencyMs)) {
+                completion(.failure(ObjectError(.refused, "simulated refusal")))
             }
         }
         switch fault {
@@ -81,7 +90,18 @@ final class SimulatedStore {
         case .delete(let keys): world.note(.broker(broker), "delete", text: keys.joined(separator: " "))
         default: break
         }
-        do {
+        do throws(Violation) {
+            if case .put(let key, let bytes) = request.operation, key.hasSuffix(".log"),
+                !bucket.contains("\(options.url)/\(key)")
+            {
+                let directory = SimulatedBucket.directory(of: key)
+                try bucket.uploads.add(bytes, in: directory, version: logVersion(directory, broker))
+            }
+            if case .put(let key, let bytes) = request.operation,
+                key.split(separator: "/").contains("restore")
+            {
+                try willWritePoint(bytes)
+            }
             return try bucket.apply(
                 request.operation, under: (request.url ?? options.url) + "/", pageKeys: options.pageKeys)
         } catch {

@@ -10,6 +10,7 @@ struct StoreOptions: Sendable {
         case corruptRead
         /// Half of the partitions' objects are unreadable until the fault ends.
         case missingObjects, corruptObjects
+        case refusedDeletes
     }
 
     var isEnabled: Bool = false
@@ -17,20 +18,19 @@ struct StoreOptions: Sendable {
     var faults: [Fault] = []
     var latencyMs: Int64 = 5
     private var uploadIntervalMs: Int64 = 1000
-    private var localRetentionMs: Int64 = 200
     private(set) var pageKeys: Int = 5
     private(set) var sizes: RemoteSizes = RemoteSizes()
 
     init() { (sizes.blockBytes, sizes.segmentBytes, sizes.pageSegments) = (400, 1200, 3) }
 
     static func drawn(from chance: inout SeededGenerator) -> StoreOptions {
-        func pick<Value>(_ values: Value...) -> Value { values.randomElement(using: &chance)! }
         var options = StoreOptions()
-        options.faults = Fault.allCases.filter { _ in pick(true, false) }
-        (options.latencyMs, options.pageKeys) = (pick(1, 10, 40), pick(3, 20, 1000))
-        (options.uploadIntervalMs, options.localRetentionMs) = (pick(600, 1500, 4000), pick(1, 200, 1500))
-        (options.sizes.blockBytes, options.sizes.segmentBytes) = pick((100, 500), (400, 1200), (1000, 8000))
-        options.sizes.pageSegments = pick(2, 4, 16)
+        options.faults = Fault.allCases.filter { _ in chance.pick(true, false) }
+        (options.latencyMs, options.pageKeys) = (chance.pick(1, 10, 40), chance.pick(3, 20, 1000))
+        options.uploadIntervalMs = chance.pick(600, 1500, 4000)
+        (options.sizes.blockBytes, options.sizes.segmentBytes) = chance.pick(
+            (100, 500), (400, 1200), (1000, 8000))
+        options.sizes.pageSegments = chance.pick(2, 4, 16)
         return options
     }
 
@@ -43,21 +43,9 @@ struct StoreOptions: Sendable {
             "remote.storage.upload.interval.ms": "\(uploadIntervalMs)",
             "remote.log.manager.task.interval.ms": "200",
             "log.retention.check.interval.ms": "300",
+            // The backups of the internal topics then follow their compactions.
+            "log.roll.ms": "2000",
+            "log.cleaner.min.cleanable.ratio": "0.1",
         ]
-    }
-
-    /// - Parameter retentionMs: the topic's total retention, or -1.
-    func topicConfigs(retentionMs: Int64) -> [(key: String, value: String)] {
-        let localMs = retentionMs < 0 ? localRetentionMs : min(localRetentionMs, retentionMs)
-        return [("remote.storage.enable", "true"), ("local.retention.ms", "\(localMs)")]
-    }
-}
-
-extension SimulationOptions {
-    /// Tiered storage needs the latest metadata.version.
-    mutating func fitStore() {
-        guard store.isEnabled else { return }
-        startsAtInitialVersion = false
-        faults.operations.faults.removeAll { $0 == .upgrade }
     }
 }

@@ -17,13 +17,11 @@ struct Operator {
     var options: OperatorOptions { simulation.faults.operations }
 
     func carryOutFaults() {
-        awaitRepair()
-        // Internal topics get their full replication factor only if all brokers have registered.
-        for client in cluster.kafkaClients { client.start() }
         for fault in options.faults {
             cluster.run(forMs: options.loadMs)
             guard world.failure == nil else { return }
             world.note(.world, "OPERATOR:", text: fault.rawValue)
+            let start = world.now
             switch fault {
             case .upgrade: finalizeUpgrade()
             case .newAddresses: changeAddresses()
@@ -32,6 +30,7 @@ struct Operator {
             default: StorageIncident(fault, self).run()
             }
             awaitRepair()
+            world.overlaps.mark(.fault(fault.rawValue), from: start, to: world.now)
         }
     }
 

@@ -97,12 +97,7 @@ final class RegistryUser: ClientDriver {
         builder.append(
             timestamp: -1, key: nil,
             value: [0] + withUnsafeBytes(of: Int32(entry.id).bigEndian, Array.init) + (isValid ? [] : [1]))
-        var (request, topic, partition) = (
-            ProduceRequest(), ProduceRequest.TopicProduceData(), ProduceRequest.PartitionProduceData()
-        )
-        partition.records = builder.finish()
-        (topic.name, topic.partitionData) = (Self.topic, [partition])
-        (request.acks, request.timeoutMs, request.topicData) = (-1, 1000, [topic])
+        let request = ProduceRequest(topic: Self.topic, batches: [(0, builder.finish())], timeoutMs: 1000)
         client.ask(request, version: 11, at: leader) { [self] response in
             guard let result = response.responses.first?.partitionResponses.first else { return }
             if result.errorCode == 0 { producedCount += 1 }
@@ -115,15 +110,8 @@ final class RegistryUser: ClientDriver {
     }
 
     private func createTopic(_ client: KafkaClient, at server: HostID) {
-        var (request, topic, config) = (
-            CreateTopicsRequest(), CreateTopicsRequest.CreatableTopic(),
-            CreateTopicsRequest.CreatableTopicConfig()
-        )
-        (config.name, config.value) = ("value.schema.validation", "payload")
-        (topic.name, topic.numPartitions, topic.configs) = (Self.topic, 1, [config])
-        topic.replicationFactor = Int16(min(3, client.servers.count))
-        (request.topics, request.timeoutMs) = ([topic], 2000)
-        client.ask(request, version: 7, at: server) { _ in }
+        TopicAdmin(cluster: cluster, replicas: 3...3).create(
+            Self.topic, configs: [("value.schema.validation", "payload")], client, at: server)
     }
 
     /// Nil if the registry is unavailable.

@@ -16,12 +16,14 @@ final class SchemaWorkload {
     private let clients: [KafkaClient]
     private let auditor: BlockingClient
 
-    init(cluster: Cluster) {
+    init(userCount: Int, cluster: Cluster) {
         let ledger = SchemaLedger(world: cluster.world)
-        users = (0..<5).map { _ in RegistryUser(cluster: cluster, ledger: ledger) }
+        users = (0..<userCount).map { _ in RegistryUser(cluster: cluster, ledger: ledger) }
         clients = users.map(cluster.addKafkaClient(drivenBy:))
         (self.cluster, self.ledger, auditor) = (cluster, ledger, BlockingClient(cluster: cluster))
     }
+
+    var registeredCount: Int { ledger.kept.count }
 
     func finish() {
         let (registered, produced) = (ledger.kept.count, users[0].producedCount)

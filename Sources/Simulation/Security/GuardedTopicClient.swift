@@ -49,12 +49,8 @@ final class GuardedTopicClient: ClientDriver {
 
     private func produce(to id: TopicID, _ client: KafkaClient, at server: HostID) {
         let (value, sentAt) = (checker.nextValue(for: user), world.now)
-        var partition = ProduceRequest.PartitionProduceData()
-        partition.records = client.batch([value])
-        var topic = ProduceRequest.TopicProduceData()
-        (topic.name, topic.topicId, topic.partitionData) = (AccessChecker.topic, id, [partition])
-        var request = ProduceRequest()
-        (request.acks, request.timeoutMs, request.topicData) = (-1, 1000, [topic])
+        let request = ProduceRequest(
+            topic: AccessChecker.topic, id: id, batches: [(0, client.batch([value]))], timeoutMs: 1000)
         client.ask(request, version: world.workload.once(in: 2) ? 12 : 13, at: server) { [self] response in
             guard let error = response.responses.first?.partitionResponses.first?.errorCode else { return }
             checker.produced(value, by: user, at: server, sentAt: sentAt, error: error)

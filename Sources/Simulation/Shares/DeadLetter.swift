@@ -8,14 +8,14 @@ struct DeadLetter {
     let deliveryCount: Int
     let cause: TaskHistory.Failure
     /// Nil if the letter has no copy of its task.
-    let copy: TextRecord?
+    let copy: KeyedRecord?
     /// The topic that has the letter.
     let destination: String
     /// By the clock of the task's leader.
     let timestamp: Int64
 
-    init(_ record: TextRecord, in destination: String) throws(Violation) {
-        func header(_ name: String) -> String? { record.headers["__dlq.errors.\(name)"] }
+    init(_ record: KeyedRecord, headers: [String: String], in destination: String) throws(Violation) {
+        func header(_ name: String) -> String? { headers[name] }
         let causes: [String: TaskHistory.Failure] = [
             "Rejected by the consumer.": .rejected,
             "Reached the delivery count limit.": .exhausted,
@@ -26,10 +26,10 @@ struct DeadLetter {
             let offset = header("offset").flatMap({ Int64($0) }),
             let count = header("delivery.count").flatMap({ Int($0) }),
             let cause = header("message").flatMap({ causes[$0] })
-        else { throw Violation("a dead letter names its task", "found \(record)") }
+        else { throw Violation("a dead letter names its task", "found \(record) with \(headers)") }
         (self.group, self.offset, deliveryCount, self.cause) = (group, offset, count, cause)
         source = TopicPartition(topic: topic, partition: partition)
         (self.destination, timestamp) = (destination, record.timestamp)
-        copy = record.value == nil ? nil : record
+        copy = record.key < 0 ? nil : record
     }
 }

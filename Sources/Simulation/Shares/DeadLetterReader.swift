@@ -26,9 +26,12 @@ final class DeadLetterReader {
         for id in partitions {
             guard let log = log(of: id) else { continue }
             while case let position = positions[id] ?? 0, position < log.highWatermark.value {
-                for record in try records(in: log, from: position) {
-                    letters.append(try DeadLetter(record, in: id.topic))
-                    positions[id] = record.offset + 1
+                for batch in try batches(in: log, from: position) {
+                    for (offset, record) in batch.records {
+                        letters.append(
+                            try DeadLetter(record, headers: batch.letterHeaders[offset] ?? [:], in: id.topic))
+                    }
+                    positions[id] = batch.header.nextOffset
                 }
             }
         }
@@ -45,7 +48,7 @@ final class DeadLetterReader {
         return try? partition?.bounds(currentEpoch: .unknown)
     }
 
-    private func records(in log: Partition.Bounds, from position: Int64) throws(Violation) -> [TextRecord] {
+    private func batches(in log: Partition.Bounds, from position: Int64) throws(Violation) -> [StrictBatch] {
         let bytes: [UInt8]
         do {
             bytes = try log.reader.consumerBatches(
@@ -54,8 +57,8 @@ final class DeadLetterReader {
         } catch {
             throw Violation("an in-sync replica can be read", "\(error) at \(position)")
         }
-        let records = try TextRecord.decodeAll(bytes, scratch: scratch)
-        if records.isEmpty { throw Violation("an in-sync replica can be read", "no record at \(position)") }
-        return records
+        let batches = try StrictBatch.decodeAll(bytes, scratch: scratch)
+        if batches.isEmpty { throw Violation("an in-sync replica can be read", "no record at \(position)") }
+        return batches
     }
 }

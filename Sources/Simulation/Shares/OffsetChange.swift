@@ -68,20 +68,20 @@ final class OffsetChange {
     private func chooseQueues() -> [QueueChecker] {
         if operation == .deleteGroup { return queues }
         let chosen = queues.filter(\.log.exists).randomElement(using: &world.workload)!
-        let ofTopic = queues.filter { $0.log.topic == chosen.log.topic }
+        let ofTopic = queues.filter { $0.log.topicName == chosen.log.topicName }
         if operation == .deleteOffsets { return ofTopic }
         return ofTopic.filter { $0 === chosen || $0.log.exists && world.workload.once(in: 2) }
     }
 
     /// Never after the log's end, where the result would depend on when a leader loads the queue.
-    private func chooseOffset(in log: TaskLog, near start: Int64) -> Int64 {
+    private func chooseOffset(in log: RecordLedger, near start: Int64) -> Int64 {
         let offset: Int64 =
             switch world.random(0...5) {
             case 0: 0
-            case 1: log.endOffset
+            case 1: log.end
             default: start + Int64(world.random(-15...15))
             }
-        return min(max(0, offset), log.endOffset)
+        return min(max(0, offset), log.end)
     }
 
     // MARK: - Requests

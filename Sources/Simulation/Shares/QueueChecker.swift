@@ -15,7 +15,7 @@ final class QueueChecker {
     typealias Counts = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponsePartition
 
     let group: String
-    let log: TaskLog
+    let log: RecordLedger
     private(set) var coverage = ShareCoverage()
     /// What the last call of `checkNothingIsLost` has found.
     private(set) var accounts = TaskAccounts()
@@ -41,7 +41,7 @@ final class QueueChecker {
         return total
     }
 
-    init(settings: SettingsHistory, log: TaskLog, sessionEnds: SessionEnds, cluster: Cluster) {
+    init(settings: SettingsHistory, log: RecordLedger, sessionEnds: SessionEnds, cluster: Cluster) {
         (group, self.settings, self.log) = (settings.group, settings, log)
         (self.sessionEnds, self.cluster) = (sessionEnds, cluster)
     }
@@ -80,9 +80,11 @@ final class QueueChecker {
         for range in data.acquiredRecords {
             for offset in range.firstOffset...range.lastOffset { counts[offset] = Int(range.deliveryCount) }
         }
-        var records: [TextRecord] = []
+        var records: [(offset: Int64, record: KeyedRecord, isInPartialBatch: Bool)] = []
         world.check("a fetch of \(request.member)") { () throws(Violation) in
-            records = try TextRecord.decodeAll(data.records ?? [], scratch: scratch)
+            records = try StrictBatch.decodeAll(data.records ?? [], scratch: scratch).flatMap { batch in
+                batch.records.map { ($0, $1, batch.header.recordCount <= batch.header.lastOffsetDelta) }
+            }
             guard records.map(\.offset).filter({ counts[$0] != nil }) == counts.keys.sorted() else {
                 throw Violation(
                     "a response has each acquired record once",
@@ -92,7 +94,7 @@ final class QueueChecker {
         let skewsMs = cluster.pastSkewsMs
         for record in records {
             check(record.offset) { () throws(Violation) in
-                let task = try log.identify(record, at: record.offset)
+                let task = try log.place(record.record, at: record.offset)
                 try checkVisibility(
                     of: task, for: request, latestClockMs: world.wallClockMs + skewsMs.upperBound)
                 guard let count = counts[record.offset] else { return }
@@ -109,14 +111,15 @@ final class QueueChecker {
                     }
                 }
                 fetches[record.offset, default: [:]][count] = request
-                countDelivery(count, of: task, record)
+                countDelivery(count, of: task, at: record.offset)
+                if record.isInPartialBatch, !log.spec.isCompacted { coverage.count(.partOfBatch) }
             }
         }
         return counts
     }
 
     /// Applies also to the records that a response has without acquiring them.
-    private func checkVisibility(of task: TaskLog.Task, for request: Request, latestClockMs: Int64)
+    private func checkVisibility(of task: RecordLedger.Entry, for request: Request, latestClockMs: Int64)
         throws(Violation)
     {
         if let dueAt = task.dueAt, dueAt > latestClockMs {
@@ -131,14 +134,13 @@ final class QueueChecker {
         try transaction.resolve(isCommitted: true, by: "the delivery")
     }
 
-    private func countDelivery(_ count: Int, of task: TaskLog.Task, _ record: TextRecord) {
+    private func countDelivery(_ count: Int, of task: RecordLedger.Entry, at offset: Int64) {
         coverage.count(count == 1 ? .delivery : .redelivery)
         if count == settings.latest.deliveryLimit { coverage.count(.lastAttempt) }
         if task.dueAt != nil { coverage.count(.scheduledDelivery) }
         if task.transaction?.isCommitted == false { coverage.count(.abortedDelivery) }
-        if record.isInPartialBatch, log.topic != .compacted { coverage.count(.partOfBatch) }
         if log.isAddedLater { changes.count(.deliveryFromAddedPartition) }
-        if count == 1, earlier.contains(where: { $0.mayHaveFinished(record.offset) }) {
+        if count == 1, earlier.contains(where: { $0.mayHaveFinished(offset) }) {
             changes.count(.deliveredAgain)
         }
     }
@@ -174,7 +176,13 @@ final class QueueChecker {
 
     func add(_ letter: DeadLetter) {
         check(letter.offset) { () throws(Violation) in
-            if let copy = letter.copy { _ = try log.identify(copy, at: letter.offset) }
+            if var copy = letter.copy {
+                // A letter has the time of its own creation.
+                if log.entries.indices.contains(copy.id) {
+                    copy.timestamp = log.entries[copy.id].record.timestamp
+                }
+                try log.place(copy, at: letter.offset)
+            }
             // A letter does not name its generation, so it counts in each one that can have written it.
             var problem: Violation?
             var isExplained = false
@@ -219,8 +227,8 @@ final class QueueChecker {
     func checkNothingIsLost(_ counts: Counts) throws(Violation) {
         accounts = TaskAccounts()
         // Retention may have removed records before the group's first fetch. Those are not counted as expired.
-        let first = log.topic == .expiring ? current.lowestRead ?? log.endOffset : 0
-        for offset in min(first, log.endOffset)..<log.endOffset where log[offset] != nil {
+        let first = log.loss.isPossible ? current.lowestRead ?? log.end : 0
+        for offset in min(first, log.end)..<log.end where log[offset] != nil {
             if offset >= current.dueFrom {
                 try accounts.addDue(offset, of: log, in: current, under: rules(of: offset, in: current))
             } else {

@@ -4,13 +4,13 @@ import Metadata
 import Partitions
 import Vocabulary
 
-/// Sets up the topics and groups, adds partitions, moves leaders and coordinators, and finally watches the lag.
+/// Sets up the share groups and their dead-letter topics, and finally watches the lag.
 final class ShareAdmin: ClientDriver {
     /// In the order of the logs. Nil until every broker knows the topics and the groups' settings.
     private(set) var partitions: [TopicIDPartition]?
     private unowned let cluster: Cluster
     private let options: ShareOptions
-    private let logs: [TaskLog]
+    private let logs: [RecordLedger]
     private let admin: TopicAdmin
     private let coordinators: [CoordinatorConnection]
     private var deadLetterTopicAt = Instant(nanoseconds: 0)
@@ -20,13 +20,13 @@ final class ShareAdmin: ClientDriver {
 
     private var world: World { cluster.world }
 
-    init(logs: [TaskLog], cluster: Cluster, options: ShareOptions) {
+    init(logs: [RecordLedger], replicas: ClosedRange<Int>, cluster: Cluster, options: ShareOptions) {
         (self.logs, self.cluster, self.options) = (logs, cluster, options)
-        admin = TopicAdmin(cluster: cluster, replicas: options.replicas)
+        admin = TopicAdmin(cluster: cluster, replicas: replicas)
         coordinators = options.groups.map { CoordinatorConnection(.group, key: $0.name) }
     }
 
-    var pauseMs: Int { partitions == nil ? 30 : watchesLag ? 100 : options.adminPauseMs }
+    var pauseMs: Int { partitions == nil ? 30 : watchesLag ? 100 : 500 }
 
     func watchLag() { watchesLag = true }
 
@@ -44,21 +44,14 @@ final class ShareAdmin: ClientDriver {
                 at: server)
         }
         if partitions == nil { return setUp(client, at: server) }
-        for log in logs where !log.exists && !watchesLag {
-            if cluster.state(of: log.topicName, partition: log.partition) != nil { log.didAddPartition() }
+        if watchesLag || world.workload.once(in: 4) {
+            describe(world.random(0...options.groupCount - 1), client)
         }
-        if watchesLag || world.workload.once(in: 8) {
-            return describe(world.random(0...options.groupCount - 1), client)
-        }
-        if !client.isSteady { disturb(client, at: server) }
     }
 
     private func setUp(_ client: KafkaClient, at server: HostID) {
-        guard let image = cluster.newestImage else { return }
-        if let topic = options.topics.first(where: { image.topicIDs[$0.name] == nil }) {
-            return admin.create(
-                topic.name, partitions: Int32(options.partitions.lowerBound),
-                configs: options.configs(of: topic), client, at: server)
+        guard let image = cluster.newestImage, logs.allSatisfy({ $0.exists || $0.isAddedLater }) else {
+            return
         }
         func knowsGroups(_ image: ClusterImage) -> Bool {
             options.groups.allSatisfy {
@@ -78,30 +71,6 @@ final class ShareAdmin: ClientDriver {
             TopicIDPartition(topic: image.topicIDs[$0.topicName]!, partition: $0.partition)
         }
         deadLetterTopicAt = world.now.adding(milliseconds: options.deadLetterDelayMs)
-    }
-
-    private func disturb(_ client: KafkaClient, at server: HostID) {
-        let missing = logs.filter { !$0.exists }
-        if !missing.isEmpty, world.workload.once(in: 4) {
-            let log = missing.randomElement(using: &world.workload)!
-            return admin.growTopic(log.topicName, to: log.partition + 1, client, at: server)
-        }
-        // Only an operation on the group's offsets involves both coordinators.
-        let others =
-            options.deadLetterTopics.map(\.name) + [TopicName.shareGroupState]
-            + (options.operations.isEmpty ? [] : [TopicName.consumerOffsets])
-        let all = logs.filter(\.exists).map(\.id) + others.map { TopicPartition(topic: $0, partition: 0) }
-        let id = all.randomElement(using: &world.workload)!
-        switch world.random(0...7) {
-        case 0...2: admin.reassign(id.topic, partition: id.partition, client, at: server)
-        case 3...5: admin.electPreferredLeader(of: id.topic, partition: id.partition, client, at: server)
-        case 6: admin.moveLog(of: id.topic, partition: id.partition, client, at: server)
-        default:
-            let expiring = logs.filter { $0.topic == .expiring }
-            guard let log = expiring.first(where: { $0.id == id }) ?? expiring.first else { return }
-            let offset = max(0, log.endOffset - Int64(world.random(0...20)))
-            admin.deleteRecords(of: log.topicName, partition: log.partition, before: offset, client) { _ in }
-        }
     }
 
     private func describe(_ index: Int, _ client: KafkaClient) {

@@ -2,8 +2,6 @@ package typealias ShareCoverage = Coverage<ShareEvent>
 
 /// What happens in a run with share groups, as its clients see it.
 package enum ShareEvent: CaseIterable, Sendable {
-    // Producers.
-    case task, commit, abort
     // Deliveries.
     case delivery, redelivery, lastAttempt, scheduledDelivery, partOfBatch, abortedDelivery
     // Acknowledgements of single tasks.

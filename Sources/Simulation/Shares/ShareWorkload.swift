@@ -2,16 +2,14 @@ import Messages
 import Metadata
 import Vocabulary
 
-/// Runs share groups on topics with transactions, compaction and retention, while leaders and coordinators move.
+/// Runs share groups on the ledger's queue topics.
 final class ShareWorkload {
     private unowned let cluster: Cluster
-    private let logs: [TaskLog]
+    private let logs: [RecordLedger]
     private let checkers: [QueueChecker]
     private let admin: ShareAdmin
     private let consumers: [ShareConsumer]
-    private let producers: [ModelProducer]
-    private let producerClients: [KafkaClient]
-    private let otherClients: [KafkaClient]
+    private let clients: [KafkaClient]
     private let settings: [SettingsHistory]
     private let queueOperator: QueueOperator?
     private let deadLetters: DeadLetterReader
@@ -19,16 +17,11 @@ final class ShareWorkload {
     private var world: World { cluster.world }
 
     /// Adds its clients to the cluster.
-    init(_ options: ShareOptions, cluster: Cluster) {
+    init(_ options: ShareOptions, topics: TopicWorkload, cluster: Cluster) {
         let world = cluster.world
-        let logs = ShareOptions.Topic.allCases.filter(options.topics.contains).flatMap { topic in
-            (0..<options.partitions.upperBound).map {
-                TaskLog(
-                    topic, partition: Int32($0), isAddedLater: $0 >= options.partitions.lowerBound,
-                    world: world)
-            }
-        }
-        let admin = ShareAdmin(logs: logs, cluster: cluster, options: options)
+        let logs = topics.logs.filter(\.spec.isQueue)
+        let admin = ShareAdmin(
+            logs: logs, replicas: topics.options.replicas, cluster: cluster, options: options)
         let sessionEnds = SessionEnds(isForwarded: cluster.kafka.options.isBalanced)
         for node in cluster.nodes {
             node.willCloseKafkaConnection = { [host = node.host] in
@@ -46,10 +39,6 @@ final class ShareWorkload {
                 "worker-\($0)", checkers: groups[$0 % groups.count], admin: admin, sessionEnds: sessionEnds,
                 cluster: cluster, options: options)
         }
-        producers = ModelProducer.all(
-            named: "tasks", transactional: options.transactionalProducers, targets: logs, cluster: cluster,
-            pauseMs: options.producerPauseMs)
-        producerClients = producers.map(cluster.addKafkaClient(drivenBy:))
         queueOperator =
             options.operations.isEmpty
             ? nil
@@ -57,14 +46,16 @@ final class ShareWorkload {
                 settings: settings, checkers: checkers, consumers: consumers, world: world, options: options)
         var others: [any ClientDriver] = [admin] + consumers
         if let queueOperator { others.append(queueOperator) }
-        otherClients = others.map(cluster.addKafkaClient(drivenBy:))
+        clients = others.map(cluster.addKafkaClient(drivenBy:))
     }
 
     var coverage: ShareCoverage {
-        (logs.map(\.coverage) + checkers.flatMap { [$0.coverage, $0.accounts.coverage] }
+        (checkers.flatMap { [$0.coverage, $0.accounts.coverage] }
             + consumers.map(\.coverage))
             .reduce(into: ShareCoverage()) { $0.add($1) }
     }
+
+    var deliveryCount: Int { checkers.reduce(0) { $0 + $1.coverage[.delivery] } }
 
     var changeCoverage: QueueChangeCoverage {
         var total = queueOperator?.coverage ?? QueueChangeCoverage()
@@ -75,23 +66,15 @@ final class ShareWorkload {
 
     /// Runs until tasks are delivered, so that the faults have something to hit.
     func awaitSetUp() {
-        cluster.require("share groups can be set up") { coverage[.delivery] > 0 ? nil : cluster.standing }
+        cluster.require("share groups can be set up") { deliveryCount > 0 ? nil : cluster.standing }
     }
 
-    /// After the faults, the producers stop, whatever they have open. The groups must then finish every task.
+    /// Call once the producers have stopped. The groups must then finish every task.
     func drainAndCheck() {
-        let since = world.now
-        for client in producerClients + otherClients { client.isSteady = true }
-        cluster.require("every producer of tasks is served") {
-            producers.firstIndex { $0.succeededAt <= since }.map { "producer \($0): \(cluster.standing)" }
-        }
-        for client in producerClients { client.isQuiet = true }
+        for client in clients { client.isSteady = true }
         // Due times are on the leader's clock, and one that ran ahead may have set them.
         let skewMs = cluster.pastSkewsMs.upperBound
         for node in cluster.nodes { node.clockSkewMs = skewMs }
-        cluster.require("every request gets a response") {
-            producerClients.allSatisfy(\.isAnswered) ? nil : cluster.standing
-        }
         cluster.require("an operation on a share group completes") {
             queueOperator?.unfinishedOperation.map { "\($0); \(cluster.standing)" }
         }
@@ -106,7 +89,7 @@ final class ShareWorkload {
             if world.now >= deadline { world.fail(loss.rule, loss.details) }
             cluster.run(forMs: 200)
         }
-        for client in otherClients { client.isQuiet = true }
+        for client in clients { client.isQuiet = true }
     }
 
     private func findLoss() -> Violation? {
@@ -133,7 +116,7 @@ final class ShareWorkload {
 
     private func backlog(of queue: QueueChecker) -> String? {
         let counts = admin.latestCounts(of: queue)
-        if let counts, counts.lag == 0, counts.startOffset >= queue.log.endOffset { return nil }
+        if let counts, counts.lag == 0, counts.startOffset >= queue.log.end { return nil }
         return
             "\(queue.name): \(counts.map { "\($0)" } ?? "no offsets"); \(cluster.standing)"
     }

@@ -9,7 +9,7 @@ struct TaskAccounts {
 
     /// Adds a task that the last generation had to finish.
     mutating func addDue(
-        _ offset: Int64, of log: TaskLog, in generation: QueueGeneration, under rules: PossibleRules
+        _ offset: Int64, of log: RecordLedger, in generation: QueueGeneration, under rules: PossibleRules
     )
         throws(Violation)
     {
@@ -21,7 +21,7 @@ struct TaskAccounts {
         if generation.mayRestart(offset), mayBeRemoved { return }
         if rules.allows(.dropped) {
             if history.hasFailed { coverage.count(.droppedWithoutTopic) }
-            if history.hasFailed || log.topic != .compacted || !mayBeRemoved { untraced.append(offset) }
+            if history.hasFailed || !log.mayBeCompacted(offset) { untraced.append(offset) }
             return
         }
         if history.hasFailed {
@@ -31,14 +31,14 @@ struct TaskAccounts {
         guard !history.isDelivered, mayBeRemoved else {
             throw history.violation("no task is lost", "no accept and no dead letter for offset \(offset)")
         }
-        coverage.count(log.topic == .compacted ? .compactedUnread : .expiredUnread)
-        if log.topic == .expiring { untraced.append(offset) }
+        coverage.count(log.mayBeCompacted(offset) ? .compactedUnread : .expiredUnread)
+        if !log.mayBeCompacted(offset) { untraced.append(offset) }
     }
 
     /// Adds a task before the offset of a reset.
     /// - Parameter mayBeDropped: the group's start offset had not passed the task when a reset skipped it.
     mutating func addSkipped(
-        _ offset: Int64, of log: TaskLog, in generations: [QueueGeneration], under rules: PossibleRules,
+        _ offset: Int64, of log: RecordLedger, in generations: [QueueGeneration], under rules: PossibleRules,
         mayBeDropped: Bool
     ) throws(Violation) {
         if Self.mayBeWithheld(log[offset], under: rules)
@@ -54,18 +54,18 @@ struct TaskAccounts {
         }
     }
 
-    func compare(with counts: QueueChecker.Counts, of log: TaskLog, under rules: PossibleRules)
+    func compare(with counts: QueueChecker.Counts, of log: RecordLedger, under rules: PossibleRules)
         throws(Violation)
     {
         let counted =
-            (rules.allows(.dropped) ? counts.dead : 0) + (log.topic == .expiring ? counts.expired : 0)
+            (rules.allows(.dropped) ? counts.dead : 0) + (log.loss.isPossible ? counts.expired : 0)
         if untraced.count > counted {
             throw Violation(
                 "no task is lost", "\(counted) tasks are dropped or expired, but it lacks \(untraced)")
         }
     }
 
-    private static func mayBeWithheld(_ task: TaskLog.Task?, under rules: PossibleRules) -> Bool {
+    private static func mayBeWithheld(_ task: RecordLedger.Entry?, under rules: PossibleRules) -> Bool {
         rules.anyReadsCommitted && task?.transaction.map { $0.isCommitted != true } == true
     }
 }

@@ -1,59 +1,96 @@
+import Admin
 import Messages
 import Metadata
+import RemoteLog
 import Vocabulary
 
-/// Deletes the tiered topics' records, and checks that their objects go.
+/// Checks that the objects go which the ledger's topics no longer use.
 struct BucketCleanup {
     private let cluster: Cluster
     private let client: BlockingClient
+    private let logs: [RecordLedger]
     private let topics: [TopicState]
 
-    init(cluster: Cluster) {
-        (self.cluster, client) = (cluster, BlockingClient(cluster: cluster))
-        topics = TieringOptions.Topic.allCases.compactMap { cluster.newestImage?.topic(named: $0.name) }
+    init(cluster: Cluster, logs: [RecordLedger]) {
+        (self.cluster, self.logs, client) = (cluster, logs, BlockingClient(cluster: cluster))
+        topics = Set(logs.map(\.topicName)).sorted().compactMap { cluster.newestImage?.topic(named: $0) }
     }
 
-    func run() {
-        cluster.run(forMs: 10_000) { cluster.store?.hasLateRequests != true }
-        if let topic = topics.first(where: { $0.name == TieringOptions.Topic.kept.name }) {
-            var isDeleted = false
-            cluster.require("records can be deleted") {
-                client.perform {
-                    TopicAdmin(cluster: cluster, replicas: 1...1).deleteRecords(
-                        of: topic.name, before: -1, $0
-                    ) { _ in isDeleted = true }
+    /// The segments in the bucket must not exceed those of the manifests.
+    func requireCollection() {
+        guard let bucket = cluster.store?.bucket else { return }
+        cluster.require("unused objects are deleted", everyMs: 500) {
+            for log in logs where log.exists {
+                let manifest = cluster.remoteLog(of: log.id)?.manifest
+                let segments = bucket.timelySegments(in: directory(of: log.id)).filter {
+                    BucketLayout.offset(in: $0.key) ?? 0 <= manifest?.name.metadataOffset ?? .max
                 }
-                return isDeleted ? nil : cluster.standing
+                if segments.reduce(0, { $0 + $1.bytes }) > manifest?.byteCount ?? 0 {
+                    return "\(log.id) uses \(manifest?.byteCount ?? 0) bytes of \(segments)"
+                }
             }
-            // The abort marker of a transaction that has timed out may follow the deletion.
-            requireNoObjects(in: ["\(topic.id)/0"], existingOnly: true)
+            return nil
         }
+    }
+
+    /// Deletes the records of a partition, and then all topics.
+    func run(refusesDeletes: Bool) {
+        guard let store = cluster.store else { return }
+        cluster.run(forMs: 10_000) { !store.hasLateRequests }
+        if let log = logs.first(where: { $0.exists && $0.spec.policy == .delete }) { deleteRecords(of: log) }
+        let directories = topics.flatMap { topic in (0..<topic.partitionCount).map { "\(topic.id)/\($0)" } }
+        if refusesDeletes { store.hold(.refusedDeletes) }
+        for log in logs { log.exists = false }
         deleteTopics()
-        requireNoObjects(
-            in: topics.flatMap { topic in (0..<topic.partitionCount).map { "\(topic.id)/\($0)" } },
-            existingOnly: false)
+        if refusesDeletes {
+            cluster.require("a clean status means a healthy cluster", withinMs: 20_000, everyMs: 1000) {
+                guard let key = keys(in: directories).first, CommandRunner.status(of: cluster) == [] else {
+                    return nil
+                }
+                return "the store refuses to delete \(key)"
+            }
+            store.hold(nil)
+        }
+        cluster.require("deletions leave no objects", everyMs: 500) {
+            keys(in: directories).first.map { "\($0); \(cluster.restoreSchedule)" }
+        }
     }
 
     func deleteTopics() {
-        var request = DeleteTopicsRequest()
-        (request.topicNames, request.timeoutMs) = (topics.map(\.name), 1000)
+        if topics.isEmpty { return }
+        let request = AdminRequests.deleteTopics(topics.map(\.name), timeoutMs: 1000)
         cluster.require("tiered topics can be deleted") {
             _ = client.call(request, version: 5)
             return topics.first { cluster.state(of: $0.name) != nil }?.name
         }
     }
 
-    private func requireNoObjects(in directories: [String], existingOnly: Bool) {
-        func list() -> [String] {
-            cluster.store?.bucket.keys {
-                directories.contains(SimulatedBucket.directory(of: $0))
-            } ?? []
+    private func deleteRecords(of log: RecordLedger) {
+        var isDeleted = false
+        log.loss.willTrim(before: .max, atMs: cluster.world.wallClockMs)
+        let admin = TopicAdmin(cluster: cluster, replicas: 1...1)
+        cluster.require("records can be deleted") {
+            client.perform {
+                admin.deleteRecords(of: log.topicName, partition: log.partition, before: -1, $0) { _ in
+                    isDeleted = true
+                }
+            }
+            return isDeleted ? nil : cluster.standing
         }
-        let existing = Set(list())
+        // The abort marker of a transaction that has timed out may follow the deletion.
+        let existing = Set(keys(in: [directory(of: log.id)]))
         cluster.require("deletions leave no objects", everyMs: 500) {
-            list().first { !existingOnly || existing.contains($0) }.map {
+            keys(in: [directory(of: log.id)]).first(where: existing.contains).map {
                 "\($0); \(cluster.restoreSchedule)"
             }
         }
+    }
+
+    private func directory(of id: TopicPartition) -> String {
+        "\(topics.first { $0.name == id.topic }?.id ?? .zero)/\(id.partition)"
+    }
+
+    private func keys(in directories: [String]) -> [String] {
+        cluster.store?.bucket.keys { directories.contains(SimulatedBucket.directory(of: $0)) } ?? []
     }
 }

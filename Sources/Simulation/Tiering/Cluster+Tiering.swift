@@ -1,4 +1,8 @@
+import CommitLog
+import Loops
+import Messages
 import Metadata
+import Partitions
 import Vocabulary
 
 /// Views of the newest metadata of any running broker.
@@ -27,5 +31,34 @@ extension Cluster {
                 restoreSchedule.newest?.time != previous ? nil : "\(restoreSchedule); \(standing)"
             }
         }
+    }
+
+    /// Runs `cluster restore --original-is-gone --force`.
+    func takeOverSources() {
+        var request = RestoreClusterRequest()
+        (request.originalIsGone, request.force) = (true, true)
+        let client = BlockingClient(cluster: self)
+        require("a restored cluster takes over the original's objects") {
+            let response = client.call(request, version: 0)
+            return response?.errorCode == 0 ? nil : response?.errorMessage ?? standing
+        }
+    }
+
+    /// The uploaded records were given up. None of them is after the highest high watermark so far.
+    func limitGivenUpRecords(of log: RecordLedger) {
+        guard log.loss.givenUpEnd == .max, log.isCertain else { return }
+        log.loss.givenUpEnd = max(log.highestStart, log.end, highestHighWatermark(of: log.id)?.value ?? .max)
+    }
+
+    /// See `UploadCounter.add`.
+    func logVersion(in directory: String, on broker: Int) -> [Int]? {
+        let parts = directory.split(separator: "/")
+        guard let id = UUID128(String(parts[0])), let index = Int32(parts[1]),
+            let partition = node(broker).topology?.topic(id: id)?.partition(index),
+            let reader = partition.reader,
+            let log = topics?.logs.first(where: { $0.id == partition.id }), let since = log.tieredSinceMs
+        else { return nil }
+        let marker = Int(truncatingIfNeeded: restoreSchedule.marker ?? 0)
+        return [Int(partition.leaderEpoch.value), reader.cutCount, log.loss.trimCount, Int(since), marker]
     }
 }

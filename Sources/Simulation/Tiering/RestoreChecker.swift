@@ -1,12 +1,55 @@
+import HashTreeCollections
+import Metadata
+import RemoteLog
 import Vocabulary
 
 /// Compares a restored cluster's partitions with what the original's clients were told.
 struct RestoreChecker {
-    private let partitions: [(log: TieredLog, restored: FetchedRange)]
-    private let pointMs: Int64
+    private let partitions: [(log: RecordLedger, restored: FetchedRange)]
+    /// Everything that was acknowledged before this time must be there.
+    private let momentMs: Int64
 
-    init(_ partitions: [(log: TieredLog, restored: FetchedRange)], pointMs: Int64) {
-        (self.partitions, self.pointMs) = (partitions, pointMs)
+    init(_ partitions: [(log: RecordLedger, restored: FetchedRange)], pointMs: Int64) {
+        self.partitions = partitions
+        momentMs = Self.moment(of: partitions.map { ($0, $1.start) }, pointMs: pointMs)
+    }
+
+    /// A restore point is one moment. So if it shows a deletion, it holds what was acknowledged before that was
+    /// requested: an application deletes its input once its output is safe.
+    private static func moment(of starts: [(log: RecordLedger, start: Int64)], pointMs: Int64) -> Int64 {
+        let trimsMs = starts.compactMap { log, start in
+            (0..<min(start, log.end)).last { offset in
+                log[offset] != nil && !log.mayBeCompacted(offset)
+                    && !log.loss.coversWithoutTrim(offset, ageMs: log.ageMs(at: offset))
+            }.flatMap(log.loss.firstTrimMs)
+        }
+        return max(pointMs, trimsMs.max() ?? pointMs)
+    }
+
+    /// Checks the offsets of a point as it is written, since a run restores only one of its many points.
+    static func checkOffsets(ofPoint bytes: [UInt8], in cluster: Cluster) throws(Violation) {
+        guard let point = try? RestorePoint.decode(bytes, key: "").get() else {
+            throw Violation("a restore point can be decoded", "it has \(bytes.count) bytes")
+        }
+        let (image, pointMs) = (point.image, point.time.milliseconds - cluster.pastSkewsMs.upperBound)
+        let ranges: [(log: RecordLedger, offsets: Range<Int64>)] = (cluster.topics?.logs ?? []).compactMap {
+            log in
+            guard log.isCertain, log.tieredSinceMs ?? .max < pointMs, let id = image.topicIDs[log.topicName]
+            else { return nil }
+            let state =
+                image.remote[TopicIDPartition(topic: id, partition: log.partition)] ?? RemoteLogState()
+            return (log, state.start.value..<state.requiredEnd.value)
+        }
+        let momentMs = moment(of: ranges.map { ($0, $1.lowerBound) }, pointMs: pointMs)
+        for (log, offsets) in ranges {
+            try log.check(logStart: offsets.lowerBound)
+            for offset in stride(from: offsets.upperBound, to: log.end, by: 1)
+            where log[offset]?.confirmedAtMs ?? .max < momentMs {
+                throw Violation(
+                    "a restore has everything before its point",
+                    "\(log.id) has \(offsets), and lacks offset \(offset)")
+            }
+        }
     }
 
     func checkRecords() throws(Violation) {
@@ -14,8 +57,8 @@ struct RestoreChecker {
         for (log, restored) in partitions {
             try log.check(logStart: restored.start)
             for (offset, record, isVisible) in restored.records {
-                try log.place(record, at: offset)
-                guard isVisible, let transaction = log[offset]?.transaction else { continue }
+                let transaction = try log.place(record, at: offset).transaction
+                guard isVisible, let transaction else { continue }
                 try transaction.resolve(isCommitted: true, by: "offset \(offset) of \(log.id)")
                 visible.insert(ObjectIdentifier(transaction))
             }
@@ -24,37 +67,33 @@ struct RestoreChecker {
     }
 
     func check(position: Int64, of committer: PositionCommitter) throws(Violation) {
-        let end =
-            partitions.first { $0.log === committer.log }?.restored.records.last.map { $0.offset + 1 } ?? 0
+        let end = partitions.first { $0.log === committer.log }?.restored.end ?? 0
         guard position <= end else {
             throw Violation("no group is ahead of its data", "it is at \(position) of \(end)")
         }
-        guard committer.mayHave(position, sinceMs: pointMs) else {
+        guard committer.mayHave(position, sinceMs: momentMs) else {
             throw Violation(
                 "a restore keeps group positions", "position \(position) is older than the restore point")
         }
     }
 
-    private func checkMissing(from restored: FetchedRange, of log: TieredLog, visible: Set<ObjectIdentifier>)
+    private func checkMissing(
+        from restored: FetchedRange, of log: RecordLedger, visible: Set<ObjectIdentifier>
+    )
         throws(Violation)
     {
-        let records = restored.records.filter(\.isVisible)
-        let (offsets, latest) = (
-            Set(records.map(\.offset)),
-            Dictionary(records.map { ($0.record.key, $0.offset) }, uniquingKeysWith: max)
-        )
+        let offsets = restored.records.filter(\.isVisible).map(\.offset)
+        let (found, ids) = (Set(offsets), Set(restored.records.filter(\.isVisible).map(\.record.id)))
         for entry in log.entries {
-            guard let offset = entry.offset, offset >= restored.start, !offsets.contains(offset) else {
-                continue
-            }
-            if log.topic == .compacted, latest[entry.record.key] ?? -1 > offset { continue }
+            guard let offset = entry.offset, offset >= restored.start, !found.contains(offset),
+                !ids.contains(entry.record.id),
+                offset >= restored.end || !log.mayBeCompacted(offset, before: restored.end)
+            else { continue }
             let details = "\(log.id) lacks offset \(offset), and ends at \(restored.end)"
             if let transaction = entry.transaction, visible.contains(ObjectIdentifier(transaction)) {
                 throw Violation("no transaction is half visible", details)
             }
-            if entry.confirmedAtMs < pointMs
-                || entry.transaction == nil && offset < restored.records.last?.offset ?? 0
-            {
+            if entry.confirmedAtMs < momentMs || entry.transaction == nil && offset < offsets.last ?? 0 {
                 throw Violation("a restore has everything before its point", details)
             }
         }

@@ -1,7 +1,7 @@
 package typealias TieringCoverage = Coverage<TieringEvent>
 
-/// What a `TieringScenario` has checked.
+/// What the readers of the ledger and `BackupPhases` have checked.
 package enum TieringEvent: CaseIterable, Sendable {
     case localRead, remoteRead, remoteAbort, storageError, timeLookUp, deletion
-    case lastingOutage, uncleanElection, disaster, drill, emptyBucket
+    case lastingOutage, uncleanElection, disaster, drill, trial, emptyBucket
 }

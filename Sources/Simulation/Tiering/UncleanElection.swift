@@ -4,7 +4,7 @@ import Vocabulary
 
 /// Elects the replica that was away while its leader uploaded. Every recorded upload must survive.
 struct UncleanElection {
-    private let log: TieredLog
+    private let log: RecordLedger
     private let steps: Operator
     private let admin: BlockingClient
     private let producer: KafkaClient
@@ -12,7 +12,7 @@ struct UncleanElection {
     private var cluster: Cluster { steps.cluster }
     private var uploadedEnd: Int64 { cluster.remoteLog(of: log.id)?.end.value ?? 0 }
 
-    init(of log: TieredLog, _ steps: Operator) {
+    init(of log: RecordLedger, _ steps: Operator) {
         (self.log, self.steps, admin) = (log, steps, BlockingClient(cluster: steps.cluster))
         // The plain one, since lost records would break an idempotent producer's sequence.
         let plain = ModelProducer.all(
@@ -51,7 +51,7 @@ struct UncleanElection {
     private func replace(_ leader: SimulatedNode, by absent: SimulatedNode, isIsolated: Bool) {
         writeUntilUploaded()
         steps.world.note(.world, "UNCLEAN ELECTION of broker", absent.number)
-        log.beginUncleanElection()
+        log.beginUncertainty()
         if isIsolated {
             for other in cluster.nodes where other !== leader {
                 cluster.network.block(NetworkPath(from: leader.host, to: other.host))
@@ -75,6 +75,6 @@ struct UncleanElection {
         steps.require("a deposed leader learns of its successor") {
             !isIsolated || cluster.state(of: log.topicName)?.isr.count == 2
         }
-        log.endUncleanElection(uploadedEnd: end)
+        log.endUncertainty(keepingBefore: end)
     }
 }

@@ -33,7 +33,7 @@ package struct WorkloadOptions: Sendable {
     /// Nodes that only some may read and write.
     package var guarded = 0
     package var kafka = KafkaOptions()
-    package var compaction = CompactionOptions()
+    package var topics = TopicOptions()
     package var shares = ShareOptions()
 
     package init() {}

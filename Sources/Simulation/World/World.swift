@@ -11,6 +11,7 @@ package final class World {
     /// How many happenings there were.
     package private(set) var happenings = 0
     package var trace: Trace
+    var overlaps: Overlaps = Overlaps()
     /// What was found wrong; a run ends at the first.
     package private(set) var failure: SimulationFailure?
 
@@ -111,4 +112,6 @@ package struct SimulationFailure: Equatable, Sendable, CustomStringConvertible {
 extension SeededGenerator {
     /// True once in `n` times; never when `n` is 0.
     mutating func once(in n: Int) -> Bool { n > 0 && Int.random(in: 0..<n, using: &self) == 0 }
+
+    mutating func pick<Value>(_ values: Value...) -> Value { values.randomElement(using: &self)! }
 }

@@ -25,7 +25,6 @@ extension LogPosition {
 
 /// Looks up partitions and their offsets.
 package struct OffsetLookup {
-    private static let probeMs: Int64 = 1500
     private let session: AdminSession
 
     package init(_ session: AdminSession) { self.session = session }
@@ -61,20 +60,5 @@ package struct OffsetLookup {
     >] {
         try OffsetOperations(session).list(places, at: timestamp, withinMs: session.detailTimeoutMs).mapValues
         { $0.map(\.offset) }
-    }
-
-    /// The partitions whose only replica cannot use its log. Metadata still names that replica as the leader.
-    /// - Parameter unreachable: brokers to skip.
-    package func offlineSoleReplicas(of topics: [String], unreachable: Set<Int32> = []) throws -> Set<
-        TopicPartition
-    > {
-        let view = session.view
-        let sole = topics.flatMap(view.partitions(of:)).filter { place in
-            let leader = session.leader(of: place).value
-            return view[place]?.replicas == [leader] && !unreachable.contains(leader)
-        }
-        let results = try OffsetOperations(session).list(
-            sole, at: ListOffsetsRequest.earliest, withinMs: Self.probeMs)
-        return Set(results.filter { $1.map(\.offset) == .failure(.broker(.kafkaStorageError, nil)) }.keys)
     }
 }

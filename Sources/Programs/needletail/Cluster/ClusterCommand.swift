@@ -4,6 +4,7 @@ import Client
 import ClientRuntime
 import CommandSupport
 import Messages
+import PlacementAdmin
 import Vocabulary
 
 /// `needletail cluster`: the brokers, the quorum that leads them, and changing that quorum.
@@ -41,41 +42,8 @@ struct QuorumView {
     static let noLeader = "the quorum has no leader. \(ClusterDiagnosis.noQuorumRemedy)"
 
     init(_ session: AdminSession) throws {
-        guard let view = try QuorumView(session, withinMs: 6000) else { throw Failure.failed(Self.noLeader) }
-        self = view
-    }
-
-    /// Retries across an election. Nil when no leader responds in time.
-    init?(_ session: AdminSession, withinMs: Int64) throws {
-        if session.view.brokers.isEmpty { try session.refresh() }
-        let limit = now().adding(milliseconds: withinMs)
-        while now() < limit {
-            let result = try session.callEach(AdminRequests.describeQuorum(), to: [.any], withinMs: (limit - now()) / 1_000_000)[0]
-            if case .failure(.timedOut) = result { break }
-            if case .failure(let error) = result, error.isRetriable {
-                try session.prepareRetry()
-                continue
-            }
-            let response = try result.get()
-            if !ErrorCode.of(response.errorCode).isRetriable {
-                try self.init(response)
-                return
-            }
-            try session.pause()
-        }
-        return nil
-    }
-
-    private init(_ response: DescribeQuorumResponse) throws {
-        let code = ErrorCode.of(response.errorCode)
-        guard code == .none else { throw Failure.failed("\(brokerProblem(code, response.errorMessage))") }
-        guard let partition = response.topics.first?.partitions.first else {
-            throw Failure.failed("the DescribeQuorum response contains no partition")
-        }
-        let inner = ErrorCode.of(partition.errorCode)
-        guard inner == .none else { throw Failure.failed("\(brokerProblem(inner, partition.errorMessage))") }
-        self.partition = partition
-        nodes = response.nodes
+        guard let found = try session.describeQuorum(withinMs: 6000) else { throw Failure.failed(Self.noLeader) }
+        (partition, nodes) = found
     }
 
     /// Where a voter listens for the others; nil for observers, and for one that is alone and listens nowhere.

@@ -5,6 +5,7 @@ import ClientRuntime
 import CommandSupport
 import JSONValues
 import Messages
+import PlacementAdmin
 import Vocabulary
 
 struct ClusterStatus: ParsableCommand {
@@ -23,7 +24,12 @@ struct ClusterStatus: ParsableCommand {
     @Flag(help: "Print JSON.") var json = false
 
     func run() throws {
-        let survey = try StatusSurvey(connection)
+        let session = try AdminSession(connection)
+        if connection.requestTimeout == ConnectionOptions.defaultTimeoutMs { try session.requireStartedBroker() }
+        let survey: StatusSurvey
+        do { survey = try StatusSurvey(session) } catch let denied as StatusSurvey.Denied {
+            throw Failure.failed(brokerProblem(denied.code, nil, needs: "describe on the cluster"))
+        }
         let facts = survey.facts
         let diagnosis = ClusterDiagnosis(facts)
         let voters = facts.quorum?.currentVoters ?? []

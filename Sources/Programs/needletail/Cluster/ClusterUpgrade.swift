@@ -6,6 +6,7 @@ import CommandSupport
 import JSONValues
 import Messages
 import Metadata
+import PlacementAdmin
 import Vocabulary
 
 struct ClusterUpgrade: ParsableCommand {

@@ -28,7 +28,7 @@ struct MoveRun {
     func carryOut(_ moves: [BalancePlan.Move]) throws {
         let bytes = moves.reduce(0) { $0 + $1.bytes }
         if moves.contains(where: { $0.bytes > 0 && cluster.tiered.contains($0.name.topic) }) {
-            complain("note: sizes are upper limits; a new replica of a tiered topic without compaction copies only what is not uploaded")
+            complain("note: sizes are upper limits; a new replica of a tiered topic with a local retention copies only what is not uploaded")
         }
         if options.dryRun {
             for move in moves {

@@ -2,7 +2,7 @@ import Admin
 import ArgumentParser
 import Client
 import CommandSupport
-import Messages
+import PlacementAdmin
 
 /// For the commands that work through a broker or through a controller listener (KIP-919).
 struct QuorumConnectionOptions: ParsableArguments {
@@ -27,7 +27,7 @@ struct QuorumConnectionOptions: ParsableArguments {
     }
 }
 
-extension AdminSession {
+extension AdminSession: SurveyConnection {
     convenience init(_ options: QuorumConnectionOptions) throws {
         var connection = options.common
         if let text = options.bootstrapController {
@@ -35,12 +35,5 @@ extension AdminSession {
                 separator: ",")
         }
         try self.init(connection, usesControllers: options.bootstrapController != nil)
-    }
-
-    /// All registered brokers, or on a controller listener the voters.
-    func describeNodes() throws -> DescribeClusterResponse {
-        var request = AdminRequests.describeCluster(includeFenced: !usesControllers)
-        if usesControllers { request.endpointType = 2 }
-        return try call(request, to: .any)
     }
 }

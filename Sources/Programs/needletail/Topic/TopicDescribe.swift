@@ -5,6 +5,7 @@ import ClientRuntime
 import CommandSupport
 import JSONValues
 import Messages
+import PlacementAdmin
 import Vocabulary
 
 struct TopicDescribe: ParsableCommand {
@@ -42,7 +43,7 @@ struct TopicDescribe: ParsableCommand {
                 complain("error: \(topicProblem(name, error, nil))")
             }
         }
-        let offline: Set<TopicPartition> = try OffsetLookup(session).offlineSoleReplicas(of: unavailable ? known : [])
+        let offline: Set<TopicPartition> = try session.offlineSoleReplicas(of: unavailable ? known : [])
         let shown: [[TopicPartition]] = known.map { shownPartitions(of: $0, view.topics[$0]!, offline: offline) }
         let (starts, ends) = try offsets(session, Array(shown.joined()))
         let configs = try configs(session, known)

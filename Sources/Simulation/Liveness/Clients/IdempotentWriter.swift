@@ -9,7 +9,7 @@ final class IdempotentWriter {
     private let transactionalID: String?
     private let router: StickyRouter
     private var sequences: [Int32: Int32] = [:]
-    private var pending: (key: String, bytes: [UInt8])?
+    private var pending: (key: Int, bytes: [UInt8])?
 
     init(_ topic: RetainedTopic, transactionalID: String?, router: StickyRouter) {
         (self.topic, self.transactionalID, self.router) = (topic, transactionalID, router)
@@ -43,13 +43,9 @@ final class IdempotentWriter {
     {
         let batch = pending ?? makeBatch(for: partition)
         pending = batch
-        var partitionData = ProduceRequest.PartitionProduceData()
-        (partitionData.index, partitionData.records) = (partition, batch.bytes)
-        var topicData = ProduceRequest.TopicProduceData()
-        (topicData.name, topicData.partitionData) = (topic.name, [partitionData])
-        var request = ProduceRequest()
-        (request.transactionalId, request.topicData) = (transactionalID, [topicData])
-        (request.acks, request.timeoutMs) = (-1, 30_000)
+        let request = ProduceRequest(
+            topic: topic.name, batches: [(partition, batch.bytes)], transactionalID: transactionalID,
+            timeoutMs: 30_000)
         router.send(
             request, version: version, to: .leader(partition: partition), client,
             errorCode: \.responses.first?.partitionResponses.first?.errorCode
@@ -67,7 +63,7 @@ final class IdempotentWriter {
         }
     }
 
-    private func makeBatch(for partition: Int32) -> (key: String, bytes: [UInt8]) {
+    private func makeBatch(for partition: Int32) -> (key: Int, bytes: [UInt8]) {
         var builder = BatchBuilder()
         (builder.producerID, builder.producerEpoch) = identity!
         (builder.baseSequence, builder.isTransactional) = (sequences[partition] ?? 0, transactionalID != nil)

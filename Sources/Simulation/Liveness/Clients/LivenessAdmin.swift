@@ -24,7 +24,8 @@ final class LivenessAdmin: ClientDriver {
         guard client.isConnected(to: client.home) else { return }
         if let topic = topics.first(where: { $0.id == nil }) {
             TopicAdmin(cluster: cluster, replicas: 3...3).create(
-                topic.name, partitions: topic.partitions.upperBound, configs: topic.configs, client,
+                topic.name, partitions: topic.partitions.upperBound, configs: topic.configs.map { ($0, $1) },
+                client,
                 at: client.home)
         } else if isElecting {
             var request = ElectLeadersRequest()

@@ -65,8 +65,8 @@ final class StickyConsumer: ClientDriver {
         ) { [self, world = client.world] response, _ in
             world.check(group) { () throws(Violation) in
                 let bytes = response.responses.first?.partitions.first?.records ?? []
-                if let last = try TextRecord.decodeAll(bytes, scratch: scratch).last {
-                    position = last.offset + 1
+                if let last = try StrictBatch.decodeAll(bytes, scratch: scratch).last {
+                    position = last.header.nextOffset
                 }
             }
         }

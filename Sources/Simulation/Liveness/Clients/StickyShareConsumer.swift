@@ -88,12 +88,12 @@ final class StickyShareConsumer: ClientDriver {
     }
 
     private func checkDelivery(of bytes: [UInt8], atMs now: Int64) throws(Violation) {
-        for task in try TextRecord.decodeAll(bytes, scratch: scratch) {
+        for task in try StrictBatch.decodeAll(bytes, scratch: scratch).flatMap(\.records) {
             guard acquired.contains(where: { $0.contains(task.offset) }) else { continue }
             if accepted.contains(task.offset) {
                 throw Violation("an accepted task is not delivered again", "offset \(task.offset)")
             }
-            if let due = task.headers[RetainedTopic.scheduleHeader].flatMap({ Int64($0) }), due > now {
+            if let due = task.record.schedule.flatMap({ Int64($0) }), due > now {
                 throw Violation(
                     "no task is delivered early", "offset \(task.offset) is due in \(due - now) ms")
             }

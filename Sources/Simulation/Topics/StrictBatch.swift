@@ -6,6 +6,10 @@ struct StrictBatch {
     let marker: TransactionMarker?
     private(set) var records: [(offset: Int64, record: KeyedRecord)] = []
 
+    /// The headers that a broker has added to a dead letter, by offset.
+    private(set) var letterHeaders: [Int64: [String: String]] = [:]
+
+    private static let letterPrefix: [UInt8] = Array("__dlq.errors.".utf8)
     private static let rule = "every client can decode every batch"
 
     /// Decodes the records field of a fetch response. Like clients, it ignores a partial batch at the end.
@@ -39,23 +43,32 @@ struct StrictBatch {
         if header.isControl || header.recordCount == 0 { return }
         let payload = try decompressedPayload(of: bytes, header: header, limit: 1 << 20, scratch: scratch)
         try forEachRecord(in: payload.span.bytes, count: header.recordCount) { view throws(RecordError) in
-            records.append((header.offset(of: view), try Self.decode(view, payload.span.bytes, header)))
+            try add(view, payload)
         }
     }
 
-    private static func decode(
-        _ view: RecordView, _ payload: RawSpan, _ header: BatchHeader
-    ) throws(RecordError) -> KeyedRecord {
-        guard let key = view.key, key.count == 8, view.headerCount == 1, view.headers.count > 8 else {
-            throw .badRecord(at: view.headers.lowerBound)
+    private mutating func add(_ view: RecordView, _ payload: [UInt8]) throws(RecordError) {
+        func number(_ range: Range<Int>?) -> Int {
+            range.flatMap { $0.count == 8 ? payload[$0].reduce(0) { $0 << 8 | Int($1) } : nil } ?? -1
         }
-        var checksum: UInt32?
-        if let value = view.value { checksum = crc32c(payload.extracting(value)) }
-        return KeyedRecord(
-            id: payload.unsafeLoadUnaligned(fromByteOffset: view.headers.upperBound - 8, as: Int.self)
-                .bigEndian,
-            key: payload.unsafeLoadUnaligned(fromByteOffset: key.lowerBound, as: Int.self).bigEndian,
-            valueChecksum: checksum, timestamp: header.timestamp(of: view))
+        func text(_ bytes: ArraySlice<UInt8>) -> String { String(decoding: bytes, as: UTF8.self) }
+        let offset = header.offset(of: view)
+        var record = KeyedRecord(
+            id: -1, key: number(view.key),
+            valueChecksum: view.value.map { payload[$0].withUnsafeBytes { crc32c($0) } },
+            timestamp: header.timestamp(of: view))
+        try forEachHeader(of: view, in: payload.span.bytes) { range, value in
+            let name = payload[range]
+            if name.elementsEqual(KeyedRecord.idHeader) {
+                record.id = number(value)
+            } else if name.elementsEqual(KeyedRecord.scheduleHeader) {
+                record.schedule = value.map { text(payload[$0]) }
+            } else if name.starts(with: Self.letterPrefix) {
+                let key = text(name.dropFirst(Self.letterPrefix.count))
+                letterHeaders[offset, default: [:]][key] = value.map { text(payload[$0]) }
+            }
+        }
+        records.append((offset, record))
     }
 
     private var defect: String? {

@@ -1,27 +1,26 @@
 import Admin
 import Client
-import CommandSupport
-import Messages
+package import Messages
 import Metadata
 import Vocabulary
 
 /// The registered brokers, or through a controller listener the voters, and the levels of metadata.version that each one reports (KIP-584).
-struct VersionSurvey {
-    let cluster: DescribeClusterResponse
+package struct VersionSurvey {
+    package let cluster: DescribeClusterResponse
     /// The highest level that any broker knows to be finalized.
-    let finalized: Int16
+    package let finalized: Int16
     /// Whether every responding broker has applied that level.
-    let isSettled: Bool
-    private(set) var supported: [Int32: (min: Int16, max: Int16)] = [:]
+    package let isSettled: Bool
+    package private(set) var supported: [Int32: (min: Int16, max: Int16)] = [:]
     /// Unfenced brokers that did not respond, with the reason.
-    private(set) var unreachable: [Int32: String] = [:]
+    package private(set) var unreachable: [Int32: String] = [:]
 
     /// A hung broker must not delay the report on the others.
     static let responseMs: Int64 = 2000
     /// Releases that predate the feature do not report it.
     private static let implied = MetadataVersion.initial.rawValue
 
-    init(_ session: AdminSession) throws {
+    package init(_ session: any SurveyConnection) throws {
         cluster = try session.describeNodes()
         var request = ApiVersionsRequest()
         (request.clientSoftwareName, request.clientSoftwareVersion) = ("needletail", "1")

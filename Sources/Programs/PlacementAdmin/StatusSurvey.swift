@@ -1,18 +1,20 @@
-import Admin
+package import Admin
 import Client
-import CommandSupport
 import Messages
 import Metadata
-import Vocabulary
+package import Vocabulary
 import Wire
 
 /// Collects the facts for `cluster status`. Only the last request needs a quorum.
-struct StatusSurvey {
+package struct StatusSurvey {
+    /// The client may not describe the cluster.
+    package struct Denied: Error { package let code: ErrorCode }
+
     /// Without a quorum, as the broker knew it last.
-    var controller: Int32 { facts.quorum?.leaderId ?? describedController }
+    package var controller: Int32 { facts.quorum?.leaderId ?? describedController }
     private let describedController: Int32
-    private(set) var facts = ClusterDiagnosis.Facts()
-    private let session: AdminSession
+    package private(set) var facts = ClusterDiagnosis.Facts()
+    private let session: any SurveyConnection
 
     /// Longer than an election takes.
     private static let quorumMs: Int64 = 3000
@@ -22,12 +24,8 @@ struct StatusSurvey {
         TopicName.transactionState: "transaction.state.log.replication.factor",
     ]
 
-    init(_ connection: QuorumConnectionOptions) throws {
-        let session = try AdminSession(connection)
+    package init(_ session: any SurveyConnection) throws {
         self.session = session
-        if connection.requestTimeout == ConnectionOptions.defaultTimeoutMs {
-            try session.requireStartedBroker()
-        }
         let health = try Self.readHealth(session)
         let view = try session.refresh(topics: nil)
         for (name, topic) in view.sortedTopics { facts.topics[name] = topic }
@@ -43,11 +41,12 @@ struct StatusSurvey {
         facts.tieringProblems = health.mapValues(\.tieringProblems)
         facts.unresolvedTails = health.mapValues(\.unresolvedTails)
         if !facts.isQuorumOnly { try readBrokers(versions) }
-        facts.quorum = try QuorumView(session, withinMs: Self.quorumMs)?.partition
+        facts.quorum = try session.describeQuorum(withinMs: Self.quorumMs)?.partition
     }
 
     /// Asks every node for its faults, fenced ones too. If one has stale metadata, the rest of the survey avoids it.
-    private static func readHealth(_ session: AdminSession) throws -> [Int32: DescribeClusterResponse] {
+    private static func readHealth(_ session: any SurveyConnection) throws -> [Int32: DescribeClusterResponse]
+    {
         let cluster = try session.describeNodes()
         // At a shared address, any broker would respond in place of a fenced one.
         let nodes = cluster.brokers.filter { node in
@@ -78,7 +77,7 @@ struct StatusSurvey {
             try readInternalFactors(from: id)
         }
         try readDirectories(of: responding)
-        let offline: Set<TopicPartition> = try OffsetLookup(session).offlineSoleReplicas(
+        let offline: Set<TopicPartition> = try session.offlineSoleReplicas(
             of: facts.topics.keys.sorted(), unreachable: Set(facts.unreachable.keys))
         for place in offline {
             facts.offlineSoleReplicas[place.topic, default: []].insert(Int(place.partition))
@@ -135,10 +134,10 @@ struct StatusSurvey {
         for (id, result) in zip(brokers, results) {
             switch result {
             case .success(let response):
-                if let scoped = response as? any ClusterScopedResponse,
-                    ErrorCode.of(scoped.errorCode).isAuthorizationFailure
+                if (response as? DescribeLogDirsResponse)?.errorCode
+                    == ErrorCode.clusterAuthorizationFailed.rawValue
                 {
-                    try requireSuccess(scoped.errorCode, needs: "describe on the cluster")
+                    throw Denied(code: .clusterAuthorizationFailed)
                 }
                 responses[id] = response
             case .failure(let error): facts.unreachable[id] = "\(error)"

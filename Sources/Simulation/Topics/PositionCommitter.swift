@@ -6,11 +6,11 @@ final class PositionCommitter: ClientDriver {
     static let group: String = "tail"
 
     let pauseMs: Int = 40
-    let log: TieredLog
+    let log: RecordLedger
     private let coordinator: CoordinatorConnection = CoordinatorConnection(.group, key: group)
     private var commits: [(offset: Int64, confirmedAtMs: Int64)] = [(-1, 0)]
 
-    init(log: TieredLog) { self.log = log }
+    init(log: RecordLedger) { self.log = log }
 
     /// Whether the group may have had the position at that time or later. An unconfirmed commit can apply at any time.
     func mayHave(_ offset: Int64, sinceMs time: Int64) -> Bool {
@@ -19,7 +19,7 @@ final class PositionCommitter: ClientDriver {
     }
 
     func act(as client: KafkaClient) {
-        guard log.end != commits.last?.offset else { return }
+        guard log.exists, log.end != commits.last?.offset else { return }
         let request = OffsetCommitRequest(
             group: Self.group, topic: log.topicName, partition: log.partition, offset: log.end)
         let isSent = coordinator.ask(request, version: 8, client) { [self, world = client.world] response in

@@ -4,26 +4,17 @@ import Vocabulary
 
 /// Keeps repeating the only batches of several idempotent producers, long after they have left the local logs.
 final class LateRetrier: ClientDriver {
-    /// A follower that cannot reach the store gives up the state of these producers, and logs this.
-    private static let warning: String = "Cannot load producer state from the object store"
-
     let pauseMs: Int = 150
     private unowned let cluster: Cluster
-    private let log: TieredLog
+    private let log: RecordLedger
     private let coordinator: CoordinatorConnection = CoordinatorConnection(.transaction, key: nil)
     private let scratch: CodecScratch = CodecScratch()
     private var batches: [(bytes: [UInt8], didAppend: (Int64) -> Void)] = []
-    private var hasLostState: Bool = false
 
-    init(log: TieredLog, cluster: Cluster) {
-        (self.log, self.cluster) = (log, cluster)
-        for node in cluster.nodes {
-            node.didLog = { [unowned self] in if $0.hasPrefix(Self.warning) { hasLostState = true } }
-        }
-    }
+    init(log: RecordLedger, cluster: Cluster) { (self.log, self.cluster) = (log, cluster) }
 
     func act(as client: KafkaClient) {
-        if hasLostState { return }
+        guard log.exists, !log.mayRepeatBatches else { return }
         let world = cluster.world
         guard let batch = batches.randomElement(using: &world.workload), !world.workload.once(in: 8) else {
             return addProducer(client)
@@ -31,12 +22,8 @@ final class LateRetrier: ClientDriver {
         guard let leader = cluster.leader(of: log.id)?.node.host, client.isConnected(to: leader) else {
             return
         }
-        var partition = ProduceRequest.PartitionProduceData()
-        (partition.index, partition.records) = (log.partition, batch.bytes)
-        var topic = ProduceRequest.TopicProduceData()
-        (topic.name, topic.partitionData) = (log.topicName, [partition])
-        var request = ProduceRequest()
-        (request.topicData, request.acks, request.timeoutMs) = ([topic], -1, 1000)
+        let request = ProduceRequest(
+            topic: log.topicName, batches: [(log.partition, batch.bytes)], timeoutMs: 1000)
         client.ask(request, version: 10, at: leader, patienceMs: 2000) { response in
             guard let result = response.responses.first?.partitionResponses.first, result.errorCode == 0
             else { return }
@@ -53,7 +40,7 @@ final class LateRetrier: ClientDriver {
             (builder.producerID, builder.producerEpoch, builder.baseSequence) = (
                 response.producerId, response.producerEpoch, 0
             )
-            let didAppend = log.append(1, to: &builder, in: nil)
+            let didAppend = RecordFactory(log: log).append(1, to: &builder, in: nil)
             batches.append((builder.finish(scratch: scratch), didAppend))
         }
     }

@@ -5,28 +5,28 @@ import Partitions
 import Records
 import Vocabulary
 
-/// Fetches from random offsets of all of a leader's tiered partitions, and looks up records by time.
+/// Fetches from random offsets of all of a leader's partitions of the ledger, and looks up records by time.
 final class HistoryReader: ClientDriver {
     private typealias Check = (FetchResponse.PartitionData) throws(Violation) -> Void
 
     let pauseMs: Int = 60
     private(set) var coverage: TieringCoverage = TieringCoverage()
     private unowned let cluster: Cluster
-    private let logs: [TieredLog]
+    private let logs: [RecordLedger]
     private let scratch: CodecScratch = CodecScratch()
 
     private var world: World { cluster.world }
 
-    init(logs: [TieredLog], cluster: Cluster) { (self.logs, self.cluster) = (logs, cluster) }
+    init(logs: [RecordLedger], cluster: Cluster) { (self.logs, self.cluster) = (logs, cluster) }
 
     func act(as client: KafkaClient) {
-        let readable = logs.filter { $0.end > 0 && $0.certainSince <= world.now }.compactMap { log in
+        let readable = logs.filter { $0.end > 0 && $0.isCertain }.compactMap { log in
             cluster.leader(of: log.id).map { (log: log, leader: $0) }
         }
         guard let (chosen, leader) = readable.randomElement(using: &world.workload),
             client.isConnected(to: leader.node.host)
         else { return }
-        if chosen.topic != .compacted, world.workload.once(in: 3) {
+        if !chosen.spec.isCompacted, world.workload.once(in: 3) {
             return lookUp(in: chosen, at: leader, client)
         }
         var (request, checks) = (FetchRequest(), [TopicPartition: Check]())
@@ -51,15 +51,15 @@ final class HistoryReader: ClientDriver {
         }
     }
 
-    private func randomOffset(in log: TieredLog) -> Int64 {
+    private func randomOffset(in log: RecordLedger) -> Int64 {
         Int64.random(
             in: (world.workload.once(in: 2) ? 0 : max(0, log.end - 40))..<log.end, using: &world.workload)
     }
 
     private func makeCheck(
-        of log: TieredLog, from offset: Int64, on node: SimulatedNode, readsCommitted: Bool
+        of log: RecordLedger, from offset: Int64, on node: SimulatedNode, readsCommitted: Bool
     ) -> Check {
-        let (sentAt, isDeleted) = (world.now, offset < log.acknowledgedStart)
+        let (sentAt, isDeleted) = (world.now, offset < log.loss.acknowledgedStart)
         let isRemote =
             offset < node.topology?.topic(named: log.topicName)?.partition(log.partition)?.reader?.startOffset
             .value ?? 0
@@ -72,15 +72,16 @@ final class HistoryReader: ClientDriver {
             guard data.errorCode == 0 else { return }
             if isDeleted { throw Violation("deleted records stay deleted", "offset \(offset) can be read") }
             var fetched = FetchedRange(from: offset)
-            try fetched.add(data, isCompacted: log.topic == .compacted, scratch: scratch)
+            try fetched.add(data, isCompacted: log.spec.isCompacted, scratch: scratch)
             try log.check(logStart: data.logStartOffset)
+            log.highestStart = max(log.highestStart, data.logStartOffset)
             try log.check(fetched, readsCommitted: readsCommitted)
             if !fetched.records.isEmpty { coverage.count(isRemote ? .remoteRead : .localRead) }
             if isRemote, !fetched.records.allSatisfy(\.isVisible) { coverage.count(.remoteAbort) }
         }
     }
 
-    private func lookUp(in log: TieredLog, at leader: Cluster.Leader, _ client: KafkaClient) {
+    private func lookUp(in log: RecordLedger, at leader: Cluster.Leader, _ client: KafkaClient) {
         guard let time = log[randomOffset(in: log)]?.record.timestamp else { return }
         let (wantsLargest, sentAt, knownEnd) = (world.workload.once(in: 4), world.now, log.end)
         var partition = ListOffsetsRequest.ListOffsetsPartition()

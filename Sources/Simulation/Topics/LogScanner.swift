@@ -12,11 +12,11 @@ struct LogScanner {
 
     /// Begins again at the log start whenever that passes the position.
     /// - Parameter end: an offset that the high watermark must reach.
-    func scan(_ log: TieredLog, from start: Int64 = 0, reaching end: Int64, readsCommitted: Bool = true)
+    func scan(_ log: RecordLedger, from start: Int64 = 0, reaching end: Int64, readsCommitted: Bool = true)
         -> FetchedRange
     {
         var fetched = FetchedRange(from: start)
-        cluster.require("a tiered partition can be read to its end", everyMs: 30) {
+        cluster.require("a partition can be read to its end", everyMs: 30) {
             while let data = fetch(log.id, from: fetched.end, readsCommitted: readsCommitted) {
                 let position = fetched.end
                 if data.errorCode == ErrorCode.offsetOutOfRange.rawValue, let start = logStart(of: log.id),
@@ -25,7 +25,7 @@ struct LogScanner {
                     fetched = FetchedRange(from: start)
                 }
                 cluster.world.check("Fetch of \(log.id)") { () throws(Violation) in
-                    try fetched.add(data, isCompacted: log.topic == .compacted, scratch: scratch)
+                    try fetched.add(data, isCompacted: log.spec.isCompacted, scratch: scratch)
                 }
                 if data.errorCode == 0, fetched.end >= max(end, data.highWatermark) { return nil }
                 if fetched.end == position { return "\(log.id) at \(position) of \(end): \(data)" }

@@ -1,0 +1,192 @@
+import Admin
+import HashTreeCollections
+import Messages
+import Metadata
+import Partitions
+import PlacementAdmin
+import Vocabulary
+
+/// Runs the operator's commands, one at a time, through the code that the command line uses. Some die half way.
+final class CommandRunner {
+    private unowned let cluster: Cluster
+    private let options: TopicOptions
+    private var cordoned: Set<Int32> = []
+    private var hasResetBucket: Bool = false
+
+    private var world: World { cluster.world }
+    private var logs: [RecordLedger] { cluster.topics?.logs ?? [] }
+
+    init(_ options: TopicOptions, cluster: Cluster) { (self.options, self.cluster) = (options, cluster) }
+
+    /// Runs the cluster for at least that long.
+    func run(forMs duration: Int64) {
+        let (end, commands) = (world.now.adding(milliseconds: duration), options.actions.filter(\.isCommand))
+        while world.failure == nil, let command = commands.randomElement(using: &world.workload) {
+            let pauseMs = Int64(world.random(0...6 * options.operatorPauseMs))
+            cluster.run(until: min(end, world.now.adding(milliseconds: pauseMs)))
+            guard world.now < end else { return }
+            let start = world.now
+            world.note(.world, "COMMAND:", text: command.rawValue)
+            if perform(command) { world.overlaps.mark(.action(command), from: start, to: world.now) }
+        }
+        cluster.run(until: end)
+    }
+
+    /// Completes what the faults have interrupted. Call after they have healed.
+    func finish() {
+        if logs.contains(where: { $0.exists && !$0.isCertain }) {
+            cluster.require("a topic can be created again") { finishRecreation() ? nil : cluster.standing }
+        }
+        if cluster.store?.bucket.isLost == true {
+            cluster.require("a lost bucket can be reset") { resetBucket() ? nil : cluster.standing }
+        }
+        cluster.require("a broker can be uncordoned") { uncordon() ? nil : cluster.standing }
+    }
+
+    /// - Returns: false if the command does not apply.
+    private func perform(_ command: OperatorAction) -> Bool {
+        switch command {
+        case .drain, .rebalance: return move(isDrain: command == .drain)
+        case .status: checkStatus()
+        case .recreate: return recreate()
+        case .resetBucket:
+            guard let store = cluster.store else { return false }
+            if !store.bucket.isLost {
+                guard !hasResetBucket, cluster.restoreSchedule.marker != nil, world.workload.once(in: 2)
+                else { return false }
+                loseBucket(store.bucket)
+            }
+            _ = resetBucket()
+        default: invariantFailed("\(command) is not a command")
+        }
+        return true
+    }
+
+    // MARK: - Drain and rebalance
+
+    private func move(isDrain: Bool) -> Bool {
+        let broker = cluster.brokerNodes.randomElement(using: &world.workload)!.id
+        let lifeMs = Int64(world.workload.once(in: 3) ? world.random(0...100) : 4000)
+        var hasMoves = false
+        _ = CommandSession.run(in: cluster, diesAt: world.now.adding(milliseconds: lifeMs)) { session in
+            let (survey, operations) = (try ClusterSurvey(session), MoveOperations(session))
+            let plan =
+                isDrain
+                ? survey.plan(draining: broker)
+                : BalancePlan(brokers: survey.candidates(leaving: nil), partitions: survey.partitions)
+            guard plan.stuck.isEmpty, !plan.moves.isEmpty else { return }
+            hasMoves = true
+            if isDrain {
+                cordoned.insert(broker.value)
+                try operations.cordon(broker.value)
+            }
+            try operations.start(plan.moves)
+            while try !operations.ongoing().topics.isEmpty { try session.pause() }
+        }
+        _ = uncordon()
+        return hasMoves
+    }
+
+    private func uncordon() -> Bool {
+        cordoned = Set(
+            cordoned.sorted().filter { id in
+                CommandSession.run(in: cluster) { try MoveOperations($0).cordon(id, false) } == nil
+            })
+        return cordoned.isEmpty
+    }
+
+    // MARK: - Status
+
+    /// The codes of the problems that `cluster status` reports. Nil if the command fails.
+    static func status(of cluster: Cluster) -> [String]? {
+        CommandSession.run(in: cluster) { ClusterDiagnosis(try StatusSurvey($0).facts).problems.map(\.code) }
+    }
+
+    private func checkStatus() {
+        guard let before = cluster.newestImage,
+            cluster.nodes.allSatisfy({
+                $0.topology?.image.lastOffset ?? before.lastOffset == before.lastOffset
+            }),
+            Self.status(of: cluster) == [], let after = cluster.newestImage
+        else { return }
+        // Only what was wrong throughout the command must be reported.
+        for (key, state) in before.partitions.sorted(by: { $0.key < $1.key })
+        where state.leader == .none && after.partitions[key]?.partitionEpoch == state.partitionEpoch {
+            world.fail("a clean status means a healthy cluster", "\(key) has no leader")
+        }
+        for broker in before.brokersByID where broker.isFenced && after.brokers[broker.id] == broker {
+            world.fail("a clean status means a healthy cluster", "broker \(broker.id) is fenced")
+        }
+    }
+
+    // MARK: - Re-creating a topic
+
+    private var deletedID: TopicID?
+
+    private func recreate() -> Bool {
+        if deletedID == nil {
+            let candidates = logs.filter { $0.isCertain && $0.spec.isRecreated }
+            guard let name = candidates.randomElement(using: &world.workload)?.topicName,
+                let id = cluster.newestImage?.topicIDs[name]
+            else { return false }
+            deletedID = id
+            for log in logs where log.topicName == name { log.beginUncertainty() }
+        }
+        _ = finishRecreation()
+        return true
+    }
+
+    private func finishRecreation() -> Bool {
+        let partitions = logs.filter { $0.exists && !$0.isCertain }
+        guard let spec = partitions.first?.spec, let deletedID else { return true }
+        // By id, so that a request which arrives late does not delete the new topic.
+        var (deletion, topic) = (DeleteTopicsRequest(), DeleteTopicsRequest.DeleteTopicState())
+        topic.topicId = deletedID
+        (deletion.topics, deletion.timeoutMs) = ([topic], 1000)
+        let creation = TopicAdmin(cluster: cluster, replicas: options.replicas).creation(
+            of: spec.name, partitions: spec.partitions.lowerBound, configs: spec.configs)
+        _ = CommandSession.run(in: cluster) { session in
+            _ = try session.call(deletion, versionMin: 6)
+            _ = try session.call(creation)
+        }
+        // A broker with older metadata may still serve the old topic.
+        func isKnown(to node: SimulatedNode) -> Bool {
+            node.topology?.image.topicIDs[spec.name] ?? deletedID != deletedID
+        }
+        guard cluster.run(forMs: 500, isDone: { cluster.brokerNodes.allSatisfy(isKnown) }) else {
+            return false
+        }
+        cluster.run(forMs: 100)
+        for log in partitions {
+            log.endUncertainty(keepingBefore: 0)
+            if spec.isTiered { log.tieredSinceMs = world.wallClockMs }
+        }
+        self.deletedID = nil
+        return true
+    }
+
+    // MARK: - A lost bucket
+
+    private var lostMarker: UInt64?
+
+    private func loseBucket(_ bucket: SimulatedBucket) {
+        (hasResetBucket, lostMarker) = (true, cluster.restoreSchedule.marker)
+        bucket.remove { _ in true }
+        bucket.isLost = true
+        for log in logs where log.spec.evictsRecords { log.loss.givenUpEnd = .max }
+    }
+
+    private func resetBucket() -> Bool {
+        var request = RestoreClusterRequest()
+        request.resetsBucket = true
+        _ = CommandSession.run(in: cluster) { try $0.call(request, to: .any) }
+        guard cluster.leader?.topology?.image.remote.schedule.marker ?? 0 != lostMarker,
+            cluster.leader?.isUp == true, cluster.restoreSchedule.marker != lostMarker
+        else { return false }
+        cluster.store?.bucket.isLost = false
+        for log in logs where cluster.topics?.topicOperator.isSwitchingTiering(of: log.topicName) != true {
+            cluster.limitGivenUpRecords(of: log)
+        }
+        return true
+    }
+}

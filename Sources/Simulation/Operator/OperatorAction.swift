@@ -1,0 +1,12 @@
+/// What an operator does to a running cluster on purpose.
+package enum OperatorAction: String, CaseIterable, Sendable {
+    case reassign, moveLog, elect, trim, grow, alterConfig, switchTiering
+    case drain, rebalance, status
+    /// Deletes a topic and creates it again.
+    case recreate
+    /// The bucket is lost, and the operator gives up what only it held.
+    case resetBucket
+
+    /// `CommandRunner` performs it, in several requests. `TopicOperator` performs the others.
+    var isCommand: Bool { [.drain, .rebalance, .status, .recreate, .resetBucket].contains(self) }
+}

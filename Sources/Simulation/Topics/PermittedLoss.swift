@@ -1,0 +1,47 @@
+/// The records at the start of one partition that a rule of the user's may have removed.
+struct PermittedLoss {
+    /// The highest offset of any DeleteRecords request, and of a confirmed one.
+    private(set) var requestedStart: Int64 = 0
+    private(set) var acknowledgedStart: Int64 = 0
+    /// The operator has given up the uploaded records before this offset.
+    var givenUpEnd: Int64 = 0
+    private var trims: [(offset: Int64, sentAtMs: Int64)] = []
+    /// The shortest that the topic has had. It is 0 where a size limit or a wrong clock can remove any record.
+    private var retentionMs: Int64?
+    private let hasClockSkew: Bool
+
+    init(_ spec: TopicSpec, hasClockSkew: Bool) {
+        self.hasClockSkew = hasClockSkew
+        if spec.retentionMs >= 0 { willRetain(forMs: spec.retentionMs) }
+        if spec.retentionBytes >= 0 { retentionMs = 0 }
+    }
+
+    var trimCount: Int { trims.count }
+    /// No record before this offset needs to exist.
+    var start: Int64 { max(requestedStart, givenUpEnd) }
+    var isPossible: Bool { retentionMs != nil || start > 0 }
+
+    mutating func willRetain(forMs ms: Int64) { retentionMs = min(retentionMs ?? ms, hasClockSkew ? 0 : ms) }
+
+    mutating func willTrim(before offset: Int64, atMs time: Int64) {
+        requestedStart = max(requestedStart, offset)
+        trims.append((offset, time))
+    }
+
+    mutating func didTrim(before offset: Int64) { acknowledgedStart = max(acknowledgedStart, offset) }
+
+    /// The log start offset may go back, because the storage that knew it was damaged or deleted.
+    mutating func forgetAcknowledgements() { acknowledgedStart = 0 }
+
+    /// - Parameter ageMs: nil if no client has seen a record at the offset.
+    func covers(_ offset: Int64, ageMs: Int64?) -> Bool {
+        offset < requestedStart || coversWithoutTrim(offset, ageMs: ageMs)
+    }
+
+    func coversWithoutTrim(_ offset: Int64, ageMs: Int64?) -> Bool {
+        offset < givenUpEnd || retentionMs.map { ageMs ?? .max >= $0 } ?? false
+    }
+
+    /// When the first request was sent that deletes the record.
+    func firstTrimMs(of offset: Int64) -> Int64? { trims.first { $0.offset > offset }?.sentAtMs }
+}

@@ -1,0 +1,186 @@
+import Vocabulary
+
+/// What clients sent to one partition and were told about it. Every reader is judged by it: consumers, share groups,
+/// scans of replicas, and restored clusters.
+///
+/// A batch without a response gets its offsets when a reader first sees it.
+final class RecordLedger {
+    struct Entry {
+        let record: KeyedRecord
+        /// The ids of its batch.
+        let batch: Range<Int>
+        let createdAt: Instant
+        var transaction: ModelTransaction?
+        /// Nil until a response or a read has shown the record. The highest, if a retry has stored it twice.
+        var offset: Int64?
+        /// When the record, or the commit of its transaction, was acknowledged.
+        var confirmedAtMs: Int64 = .max
+
+        var mayBeCommitted: Bool { transaction?.mayBeCommitted ?? true }
+        var dueAt: Int64? { record.schedule.flatMap { Int64($0) } }
+        /// No member of a share group can process it while the faults last.
+        var isPoison: Bool { record.id % 13 == 5 }
+    }
+
+    let spec: TopicSpec
+    let partition: Int32
+    let world: World
+    let hasClockSkew: Bool
+    /// False until the topic is created, or has grown to this partition.
+    var exists: Bool = false
+    /// What the values of a validated topic begin with.
+    var schemaID: Int32?
+    /// A broker has logged that it cannot recognize retries.
+    var mayRepeatBatches: Bool = false
+    /// Since when the topic has been tiered without a break.
+    var tieredSinceMs: Int64?
+    var loss: PermittedLoss
+    var coverage: CompactionCoverage = CompactionCoverage()
+    /// By record id.
+    private(set) var entries: [Entry] = []
+    /// After the last record that a client knows of.
+    private(set) var end: Int64 = 0
+    /// Responses to earlier requests prove nothing, because of an unclean election or a deletion of the topic.
+    private(set) var certainSince: Instant = Instant(nanoseconds: 0)
+    /// The highest log start offset that a reader was told.
+    var highestStart: Int64 = 0
+    private var idsByOffset: [Int64: Int] = [:]
+    private var idsByKey: [Int: [Int]] = [:]
+
+    init(_ spec: TopicSpec, partition: Int32, hasClockSkew: Bool, world: World) {
+        (self.spec, self.partition, self.hasClockSkew, self.world) = (spec, partition, hasClockSkew, world)
+        loss = PermittedLoss(spec, hasClockSkew: hasClockSkew)
+        tieredSinceMs = spec.isTiered ? 0 : nil
+    }
+
+    /// Continues in a restored cluster, which has aborted every transaction that is not visible.
+    convenience init(_ original: RecordLedger, restoredAs contents: FetchedRange, world: World) {
+        self.init(
+            original.spec, partition: original.partition, hasClockSkew: original.hasClockSkew, world: world)
+        (exists, schemaID, loss, idsByKey) = (true, original.schemaID, original.loss, original.idsByKey)
+        loss.forgetAcknowledgements()
+        entries = original.entries.map {
+            Entry(
+                record: $0.record, batch: $0.batch, createdAt: $0.createdAt, transaction: ModelTransaction())
+        }
+        for (offset, record, isVisible) in contents.records {
+            (entries[record.id].offset, idsByOffset[offset], end) = (offset, record.id, offset + 1)
+            if isVisible { entries[record.id].transaction = nil }
+        }
+    }
+
+    var topicName: String { spec.name }
+    var id: TopicPartition { TopicPartition(topic: spec.name, partition: partition) }
+    var isAddedLater: Bool { partition >= spec.partitions.lowerBound }
+    var isCertain: Bool { exists && certainSince <= world.now }
+
+    subscript(offset: Int64) -> Entry? { idsByOffset[offset].map { entries[$0] } }
+
+    // MARK: - Writes
+
+    /// Enters a batch whose record ids count from `entries.count`.
+    func add(_ records: [KeyedRecord], in transaction: ModelTransaction?) {
+        let batch = entries.count..<entries.count + records.count
+        for record in records {
+            entries.append(
+                Entry(record: record, batch: batch, createdAt: world.now, transaction: transaction))
+            idsByKey[record.key, default: []].append(record.id)
+        }
+    }
+
+    func acknowledge(_ first: KeyedRecord, at baseOffset: Int64) throws(Violation) {
+        try place(first, at: baseOffset)
+        for id in entries[first.id].batch where entries[id].transaction == nil {
+            entries[id].confirmedAtMs = min(entries[id].confirmedAtMs, world.wallClockMs)
+        }
+    }
+
+    func transactionEnded(isCommitted: Bool) {
+        coverage.count(isCommitted ? .commit : .abort)
+        for id in entries.indices.suffix(100) where entries[id].transaction?.isCommitted == true {
+            entries[id].confirmedAtMs = min(entries[id].confirmedAtMs, world.wallClockMs)
+        }
+    }
+
+    /// Notes that a response or a read has shown the record at the offset, and with it the rest of its batch.
+    @discardableResult
+    func place(_ record: KeyedRecord, at offset: Int64) throws(Violation) -> Entry {
+        guard entries.indices.contains(record.id), entries[record.id].record == record else {
+            throw Violation("records are unchanged", "no producer sent \(record), found at \(offset)")
+        }
+        if idsByOffset[offset] == record.id { return entries[record.id] }
+        // A replica that was copied after a batch was deleted cannot recognize its retry.
+        if let known = entries[record.id].offset, !mayBeDeleted(min(known, offset)), !mayRepeatBatches {
+            throw Violation("a batch is appended once", "the record at \(known) is also at \(offset)")
+        }
+        for id in entries[record.id].batch {
+            let own = offset + Int64(id - record.id)
+            if let other = idsByOffset.updateValue(id, forKey: own), other != id || own < 0 {
+                throw Violation(
+                    "records keep their offsets", "offset \(own) has record \(id) and had \(other)")
+            }
+            (entries[id].offset, end) = (max(own, entries[id].offset ?? 0), max(end, own + 1))
+        }
+        return entries[record.id]
+    }
+
+    // MARK: - Removals
+
+    func ageMs(at offset: Int64) -> Int64? { self[offset].map { world.wallClockMs - $0.record.timestamp } }
+
+    func mayBeDeleted(_ offset: Int64) -> Bool { loss.covers(offset, ageMs: ageMs(at: offset)) }
+
+    /// - Parameter bound: later records do not count.
+    func mayBeCompacted(_ offset: Int64, before bound: Int64 = .max) -> Bool {
+        guard spec.isCompacted else { return false }
+        guard let entry = self[offset] else { return true }
+        if let transaction = entry.transaction, transaction.isCommitted != true { return true }
+        if entry.record.isTombstone, mayExpire(tombstone: entry.record) { return true }
+        return idsByKey[entry.record.key, default: []].contains { id in
+            entries[id].mayBeCommitted && entries[id].offset.map { $0 > offset && $0 < bound } ?? true
+        }
+    }
+
+    func mayExpire(tombstone: KeyedRecord) -> Bool {
+        hasClockSkew || world.wallClockMs - tombstone.timestamp >= spec.deleteRetentionMs
+    }
+
+    func mayBeRemoved(at offset: Int64) -> Bool { mayBeDeleted(offset) || mayBeCompacted(offset) }
+
+    /// The operator is about to give up an unknown part of the log.
+    func beginUncertainty() { certainSince = .distantFuture }
+
+    func endUncertainty(keepingBefore kept: Int64) {
+        for id in entries.indices where entries[id].offset ?? -1 >= kept {
+            (entries[id].offset, entries[id].confirmedAtMs) = (nil, .max)
+        }
+        idsByOffset = idsByOffset.filter { $0.key < kept }
+        (end, certainSince) = (min(end, kept), world.now)
+        loss.forgetAcknowledgements()
+    }
+
+    // MARK: - Reads
+
+    func check(logStart: Int64) throws(Violation) {
+        let offsets = stride(from: loss.start, to: min(logStart, end), by: 1)
+        guard let kept = offsets.first(where: { self[$0] != nil && !mayBeRemoved(at: $0) }) else { return }
+        throw Violation(
+            "acknowledged records stay readable",
+            "the log starts at \(logStart), and \(kept) is not due for deletion")
+    }
+
+    func check(_ fetched: FetchedRange, readsCommitted: Bool) throws(Violation) {
+        for (offset, record, isVisible) in fetched.records {
+            if let transaction = try place(record, at: offset).transaction {
+                if readsCommitted { try transaction.resolve(isCommitted: isVisible, by: "offset \(offset)") }
+            } else if !isVisible {
+                throw Violation("committed records stay visible", "offset \(offset) counts as aborted")
+            }
+        }
+        let returned = Set(fetched.records.map(\.offset))
+        for offset in fetched.start..<fetched.end where !returned.contains(offset) {
+            guard self[offset] != nil, !mayBeCompacted(offset) else { continue }
+            throw Violation("reads have no gaps", "offset \(offset) is missing")
+        }
+    }
+}

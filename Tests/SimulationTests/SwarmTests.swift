@@ -1,0 +1,61 @@
+import Testing
+import Vocabulary
+
+@testable import Simulation
+
+struct SwarmTests {
+    private static let runs: [SimulationOptions] = (UInt64(1)...1500).map {
+        var options = SimulationOptions(seed: $0)
+        options.fit()
+        return options
+    }
+
+    @Test func `one topic can have every feature at once`() {
+        let specs = Self.runs.flatMap(\.workload.topics.specs)
+        #expect(
+            specs.contains { $0.isTiered && $0.isValidated && $0.isQueue && $0.isTrimmed && $0.isCompacted })
+    }
+
+    @Test func `seeds combine each feature with every kind of fault and action`() {
+        let features: [(SimulationOptions) -> Bool] = [
+            \.store.isEnabled, \.workload.shares.isEnabled, \.usesSchemas, \.isSecured,
+            \.hasSeparateControllers,
+            { $0.workload.topics.specs.contains(where: \.isCompacted) }, { $0.workload.kafka.workers > 0 },
+        ]
+        for (index, isOn) in features.enumerated() {
+            let runs = Self.runs.filter(isOn)
+            #expect(Set(runs.flatMap(\.faults.kinds)) == Set(FaultOptions.Kind.allCases), "\(index)")
+            #expect(Set(runs.flatMap(\.workload.topics.actions)) == Set(OperatorAction.allCases), "\(index)")
+            #expect(runs.contains { !$0.faults.operations.faults.isEmpty }, "\(index)")
+        }
+        #expect(Set(Self.runs.flatMap(\.faults.operations.faults)) == Set(OperatorFault.allCases))
+        #expect(Self.runs.contains { $0.liveness.isEnabled && $0.store.isEnabled })
+    }
+
+    @Test func `activities count as a pair only if they fall into the same second`() {
+        var overlaps = Overlaps()
+        let start = Instant(nanoseconds: 0)
+        overlaps.mark(.fault("kill"), from: start, to: start.adding(milliseconds: 1500))
+        overlaps.mark(.feature(.queues), at: start.adding(milliseconds: 1900))
+        overlaps.mark(.action(.trim), at: start.adding(milliseconds: 2000))
+        var pairs = overlaps.pairs
+        pairs.add(overlaps.pairs)
+        #expect(
+            pairs[.fault("kill"), .feature(.queues)] == 2 && pairs[.feature(.queues), .fault("kill")] == 2)
+        #expect(pairs[.fault("kill"), .action(.trim)] == 0 && pairs[.action(.trim), .action(.trim)] == 2)
+    }
+
+    @Test func `commands drain brokers, re-create topics and report the status`() throws {
+        var options = SimulationOptions(seed: 1)
+        let settings = [
+            "base=minimal", "voters=1", "brokers=4", "topic=re-created", "actions=drain,status,recreate",
+            "adminPauseMs=60", "faultyMs=4000",
+        ]
+        for text in settings { try #require(OptionSetting(text)).apply(to: &options) }
+        let result = Simulation(seed: 1, options: options).run()
+        #expect(result.failure == nil)
+        for action in [OperatorAction.drain, .status, .recreate] {
+            #expect(result.pairs[.action(action), .action(action)] == 1, "\(action)")
+        }
+    }
+}
