@@ -40,10 +40,13 @@ struct DroppedTailTests {
         #expect(stored.report.warnings.contains { $0.hasSuffix("saved them in \(name)") })
     }
 
-    @Test func `the batches after a hole in the last segment are saved without an alarm`() throws {
+    @Test(arguments: [false, true])
+    func `the batches after a hole in the last segment are saved without an alarm`(isOnlyReplica: Bool) throws
+    {
         try change(segment: 8) { $0.replaceSubrange(0..<batchSize, with: repeatElement(0, count: batchSize)) }
-        let stored = try StoredPartition(disk)
+        let stored = try StoredPartition(disk, isOnlyReplica: isOnlyReplica)
         #expect(stored.log.endOffset == 8 && savedBatchCount == 1)
+        #expect(stored.home.checkpoints.savedTails.replicas.count == (isOnlyReplica ? 0 : 1))
         #expect(stored.home.checkpoints.savedTails.unresolved.isEmpty)
     }
 

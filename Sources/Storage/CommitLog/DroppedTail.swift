@@ -38,16 +38,17 @@ struct DroppedTail {
             + "truncated \(validBatchCount) later batch(es) that were not known to be durable"
         // The quorum verifies the metadata log, and write caching promises nothing about a power loss.
         guard let tails = log.checkpoints?.savedTails, !start.cachesWrites else { return warning }
-        // If other replicas have the records, the report ends by itself when this one is in sync again.
+        // Until it is in sync again, this replica is no evidence in an election. The copy is then released.
         let replica =
-            hasValidLaterSegment && !start.acceptsMissingSegments
-            ? SavedReplica(reading: log.directory, of: log.topicID, on: log.disk) : nil
+            start.acceptsMissingSegments
+            ? nil : SavedReplica(reading: log.directory, of: log.topicID, on: log.disk)
+        let isUnresolved = hasValidLaterSegment || replica != nil
         do throws(DiskError) {
             let name = try SavedTailWriter.save(
-                parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: hasValidLaterSegment,
+                parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: isUnresolved,
                 replica: replica,
                 on: log.disk, now: now)
-            tails.add(name, hasValidLaterSegment ? .unresolved : .expendable, replica: replica)
+            tails.add(name, isUnresolved ? .unresolved : .expendable, replica: replica)
             return "\(warning), and saved them in \(name)"
         } catch {
             guard error.reason == .noSpace else { throw error }
