@@ -15,6 +15,7 @@ from stored_bucket import BUCKETS, VALUES
 from tiering import (
     COMPACTED,
     EARLIEST,
+    EARLIEST_LOCAL,
     LATEST,
     TIERED,
     contents,
@@ -193,6 +194,22 @@ def test_two_clusters_that_take_over_one_original_delete_none_of_its_objects(sta
     run("topic", "delete", "t", "--bootstrap", trial.servers[0].bootstrap)
     eventually(lambda: "another cluster has taken over" in trial.tool("cluster", "status", code=None), 30)
     assert production.values("t") == {0: values}
+
+
+def test_a_new_replica_of_a_restored_topic_copies_what_its_leader_holds(start, bucket, tmp_path):
+    original = start()
+    original.create("t", [[1]], {"remote.storage.enable": "true"})
+    original.write("t", {0: [b"restored"]})
+    wait_restore_point(original)
+    original.crash()
+    cluster, values = start(2, {"remote.storage.url": f"file://{tmp_path / 'new'}"}), numbered(20)
+    restore(cluster, bucket)
+    cluster.tool("topic", "reassign", "t", "--replicas", "1", "--wait")
+    cluster.write("t", {0: values})
+    wait_restore_point(cluster)
+    cluster.tool("topic", "reassign", "t", "--replicas", "2", "--wait")
+    assert offset(cluster, "t", EARLIEST_LOCAL) == 1
+    assert cluster.values("t") == {0: [b"restored", *values]}
 
 
 def test_an_offline_topic_without_tiering_holds_up_no_restore_point(start, bucket):

@@ -1,9 +1,11 @@
 """Tiered storage on an S3 server that checks signatures, behind a proxy that fails."""
 
+import itertools
 import time
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from broker import eventually, needletail
 from cluster import metric
@@ -99,6 +101,33 @@ def test_a_replica_is_added_while_the_store_hangs(new_cluster, bucket, proxy):
     cluster.tool("topic", "reassign", "t", "--replicas", 2, "--wait")
     proxy.mode = "up"
     assert cluster.values("t") == {0: [b"remote", b"local"]}
+
+
+def test_deletions_cancel_one_restore_point_and_then_wait_without_taking_later_records(new_cluster, bucket, proxy):
+    cluster = new_cluster(1, properties(bucket.url("held"))).start()
+    cluster.create("t", [[1]], {"remote.storage.enable": "true"})
+    for _ in range(2):
+        wait_restore_point(cluster)
+    admin, ends = AdminClient(cluster.client_config()), itertools.count(1)
+
+    def delete(end, seconds):
+        (future,) = admin.delete_records([TopicPartition("t", 0, end)], operation_timeout=seconds).values()
+        return future
+
+    def times_out():
+        cluster.write("t", {0: [b"earlier"] * 2})
+        error = delete(next(ends), 1).exception(30)
+        return error is not None and error.args[0].code() == KafkaError.REQUEST_TIMED_OUT
+
+    proxy.mode = "hang"
+    eventually(times_out, timeout=60, what="a deletion that gives way to a restore point")
+    assert delete(0, 1).exception(30) is None
+    held = delete(-1, 30)
+    time.sleep(2)
+    cluster.write("t", {0: [b"later"]})
+    proxy.mode = "up"
+    held.result(40)
+    assert cluster.values("t") == {0: [b"later"]}
 
 
 def test_config_check_probes_the_bucket(new_cluster, bucket, proxy, monkeypatch):

@@ -28,8 +28,7 @@ final class UploadSkipper {
         else { return false }
         let log = partition.tier.log ?? RemoteLogState()
         // The bucket is only a backup then. A replica without the old records would lose them for all if it led.
-        if leaderStart <= log.start,
-            loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == false,
+        if loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == false,
             !Canary.skipsRetainedRecords.isChosen
         {
             return false

@@ -49,14 +49,8 @@ package struct BucketOwnership {
     /// From here on, the claim protects this cluster's records in place of its lease.
     @_optimize(none)
     private func claim(_ source: RemoteSource, force: Bool, then next: @escaping () -> Void) {
-        // The operator may have removed the original's bucket, or closed it to writes.
-        let steps = BucketSteps(io: loop.remote) { error in
-            if case .store(let cause) = error, cause.reason == .refused {
-                next()
-            } else {
-                self.steps.fail(error)
-            }
-        }
+        // The operator may have removed the original's bucket.
+        let steps = self.steps.onRefusal(next)
         let claim = HistoryClaim(
             on: source, by: loop.image.history?.id ?? .zero, sources: loop.image.remote.sources, steps)
         claim.findRival { rival in

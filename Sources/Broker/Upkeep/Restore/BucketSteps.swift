@@ -73,6 +73,13 @@ struct BucketSteps {
         BucketSteps(io: io) { $0.isDataLoss ? recover($0) : fail($0) }
     }
 
+    /// For steps that the store need not permit.
+    func onRefusal(_ recover: @escaping () -> Void) -> BucketSteps {
+        BucketSteps(io: io) { error in
+            if case .store(let cause) = error, cause.reason == .refused { recover() } else { fail(error) }
+        }
+    }
+
     private func proceed<Value>(_ result: Result<Value, RemoteError>, _ next: (Value) -> Void) {
         switch result {
         case .success(let value): next(value)

@@ -18,6 +18,7 @@ struct HistoryClaim {
     }
 
     private var prefix: String { BucketLayout(source.history).claims }
+    private var key: String { prefix + "\(holder)" }
 
     /// - Parameter next: receives the key of another cluster's claim, if there is one.
     func findRival(then next: @escaping (String?) -> Void) {
@@ -29,15 +30,19 @@ struct HistoryClaim {
 
     /// Call before `findRival`, so that at least one of two clusters sees the other.
     func write(then next: @escaping () -> Void) {
-        steps.send(.put(prefix + "\(holder)", []), at: source.url) { _ in next() }
+        // The operator may have closed the original's bucket to writes.
+        steps.onRefusal(next).send(.put(key, []), at: source.url) { _ in next() }
     }
 
     /// Keeps the claim while the history has records, and then removes it.
     func renew(then next: @escaping (_ rival: String?) -> Void) {
         steps.send(.listDirectories(prefix: BucketLayout(source.history).topics), at: source.url) { topics in
-            guard topics.keys.isEmpty else { return write { findRival(then: next) } }
             steps.list(prefix, at: source.url, where: { _ in true }) { keys in
-                steps.delete(keys[...], at: source.url) { next(nil) }
+                if topics.keys.isEmpty {
+                    return steps.onRefusal { next(nil) }.delete(keys[...], at: source.url) { next(nil) }
+                }
+                if keys.contains(key) { return findRival(then: next) }
+                write { findRival(then: next) }
             }
         }
     }

@@ -80,7 +80,8 @@ final class RestorePointCut {
     }
 
     /// An application deletes its input once its output and its position are safe. The attempt in progress may lack
-    /// those, so it must keep the input. Past the deadline the attempt fails, and the deletion goes first.
+    /// those, so it must keep the input. Past the deadline the attempt fails, and the deletion goes first,
+    /// unless that has ended the previous attempt too.
     /// - Returns: whether the deletion must still wait. Nil if it need not wait at all.
     func holdDeletion(in partition: Partition, until deadline: Instant) -> (() -> Bool)? {
         guard let attempt = current, topics[partition.topicID]?.config.log.tiering?.uploads == true,
@@ -90,8 +91,9 @@ final class RestorePointCut {
             guard current === attempt, !attempt.hasFailed, attempt.pendingCount > 0,
                 !attempt.uploaded.contains(partition.key)
             else { return false }
-            if loop.now >= deadline {
-                fail(attempt, "DeleteRecords could not wait for the upload of \(partition.id)")
+            let reason = "DeleteRecords could not wait for the upload of "
+            if loop.now >= deadline, loop.image.remote.schedule.problem?.firstRange(of: reason) == nil {
+                fail(attempt, reason + "\(partition.id)")
             }
             return !attempt.hasFailed
         }

@@ -44,6 +44,7 @@ package final class RecordDeleter {
         // Kafka succeeds with any timeout, including 0.
         let waitMs = min(max(timeoutMs, PendingFsync.waitMaxMs), Self.syncWaitMaxMs)
         let holdEnd = loop.now.adding(milliseconds: Int64(min(waitMs, max(timeoutMs, 0)) / 3))
+        var held: [TopicPartition: (replica: Partition, logEnd: Offset)] = [:]
         let pending: [(partition: TopicPartition, isPending: () -> Bool)] = deletions.compactMap { deletion in
             guard case .success(let target) = target(of: deletion, in: topology),
                 let topic = topology.topic(id: target.partition.topicID)
@@ -51,7 +52,9 @@ package final class RecordDeleter {
             let end = deletion.offset == -1 ? nil : Offset(deletion.offset)
             let sync = PendingFsync(
                 of: target.partition, inSyncMin: topic.config.minInSyncReplicas, upTo: end)
-            let isHeld = restorePoint.holdDeletion(in: target.partition, until: holdEnd)
+            let isEmpty = end.map { $0 <= target.partition.tier.log?.start ?? 0 } ?? false
+            let isHeld = isEmpty ? nil : restorePoint.holdDeletion(in: target.partition, until: holdEnd)
+            if isHeld != nil { held[deletion.partition] = (target.partition, target.partition.logEnd) }
             let isPending = {
                 isHeld?() == true || sync?.isPending() == true
                     || Self.isHighWatermarkStale(target.partition, for: end)
@@ -61,7 +64,13 @@ package final class RecordDeleter {
         if pending.isEmpty { return trimRemote(deletions, stalled: [], deadline, completion) }
         waits.add(
             DeletionWaits.SyncWait(pending: pending, deadline: loop.now.adding(milliseconds: Int64(waitMs))) {
-                [unowned self] stalled in
+                [unowned self, held] stalled in
+                // Records that were produced during the wait stay.
+                var deletions = deletions
+                for (index, deletion) in deletions.enumerated() where deletion.offset == -1 {
+                    guard let (replica, logEnd) = held[deletion.partition] else { continue }
+                    deletions[index].offset = min(logEnd, replica.highWatermark).value
+                }
                 trimRemote(deletions, stalled: Set(stalled), deadline, completion)
             })
     }
