@@ -1,5 +1,6 @@
 import Messages
 import Metadata
+import SimulatedDisk
 import Vocabulary
 
 /// What a run with an object store does after its random faults.
@@ -115,6 +116,11 @@ final class BackupPhases {
         for _ in 0..<2 { trial.cluster.awaitRestorePoint() }
         trial.cluster.run(forMs: 1500)
         trial.report(to: restored.cluster.world)
+        // Their caches would hide a deleted object.
+        for node in restored.cluster.nodes {
+            node.crash(.process)
+            node.start()
+        }
         restored.audit()
         coverage.count(.trial)
         steps.world.overlaps.mark(.phase(.trial), from: start, to: restored.cluster.world.now)
