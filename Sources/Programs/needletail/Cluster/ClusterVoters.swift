@@ -127,16 +127,19 @@ extension AdminSession {
     /// - Parameter mayBeGone: whether the vote may have been removed already.
     func removeVoter(_ id: Int32, directory: UUID128, mayBeGone: Bool = false, timeoutMs: Int64) throws {
         let limit = now().adding(milliseconds: timeoutMs)
+        var isRetry = false
         while true {
             let response = try call(AdminRequests.removeVoter(id, directory: directory), to: .any)
             let code = ErrorCode.of(response.errorCode)
             if code == .none || code == .voterNotFound && mayBeGone { return }
-            guard code.isRetriable, now() < limit else {
+            // The earlier request may have taken effect, which the broker that describes the quorum can learn late.
+            guard code.isRetriable || code == .voterNotFound && isRetry, now() < limit else {
                 throw Failure.failed("broker \(id): cannot remove its vote: \(brokerProblem(code, response.errorMessage))")
             }
             try pause()
             // A leader that removes itself steps down, and its response may be lost.
             if try QuorumView(self).partition.voter(id) == nil { return }
+            isRetry = true
         }
     }
 }
