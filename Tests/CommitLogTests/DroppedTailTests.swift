@@ -76,13 +76,14 @@ struct DroppedTailTests {
         try change(segment: 0) { $0[batchSize + 70] ^= 1 }
         let truncation = try OfflineTruncation(partition, on: disk, now: 0)
         _ = try truncation.truncate(try #require(truncation.corruptSegments.first))
+        let stored = try StoredPartition(disk, isOnlyReplica: true)
+        #expect(stored.log.endOffset == 10)
+        #expect(stored.report.warnings.contains { $0.hasPrefix("offsets 1 to 4 are missing") })
+        // A crash during that start would need the marker again.
+        #expect(disk.exists(directory + "/" + OfflineTruncation.markerName(of: 0)))
         var generator = SeededGenerator(seed: 1)
-        for _ in 0..<2 {
-            let stored = try StoredPartition(disk, isOnlyReplica: true)
-            #expect(stored.log.endOffset == 10)
-            #expect(stored.report.warnings.contains { $0.hasPrefix("offsets 1 to 4 are missing") })
-            disk.crash(.power, using: &generator)
-        }
+        disk.crash(.power, using: &generator)
+        #expect(try StoredPartition(disk, isOnlyReplica: true).log.endOffset == 10)
     }
 
     @Test func `a sole compacted replica reports a missing segment`() throws {

@@ -17,6 +17,8 @@ final class ObjectCollection {
     private unowned let loop: ControlEnvironment
     private let point: RestoreSchedule.Point
     private let history: UUID128
+    /// Named after the store's marker, so that it does not count in a bucket that was reset meanwhile.
+    private let sweptKey: String
     private var completion: ((Outcome) -> Void)?
     /// This cluster's history, and those that it has taken over.
     private var owned: [RemoteSource] = []
@@ -35,6 +37,8 @@ final class ObjectCollection {
         completion: @escaping (Outcome) -> Void
     ) {
         (self.point, self.history, self.loop, self.completion) = (point, history, loop, completion)
+        sweptKey =
+            BucketLayout(history).swept + "-" + String(loop.image.remote.schedule.marker ?? 0, radix: 16)
     }
 
     private var steps: BucketSteps { BucketSteps(io: loop.remote) { self.completion.take()?(.failure($0)) } }
@@ -123,7 +127,7 @@ final class ObjectCollection {
     @_optimize(none)
     private func readPrevious(_ oldest: String, then next: @escaping () -> Void) {
         let layout = BucketLayout(history)
-        steps.list(layout.cluster, at: nil, where: { $0 == layout.swept }) { [self] keys in
+        steps.list(layout.cluster, at: nil, where: { [sweptKey] in $0 == sweptKey }) { [self] keys in
             if keys.isEmpty { return next() }
             steps.onDataLoss { _ in next() }.point(oldest) { [self] _, found in
                 previous = found.remote
@@ -225,7 +229,7 @@ final class ObjectCollection {
             [self] in
             if let skipReason { return completion.take()?(.failure(skipReason)) ?? () }
             if previous != nil { return completion.take()?(.success(firstLease)) ?? () }
-            steps.send(.put(BucketLayout(history).swept, []), at: nil) { [self] _ in
+            steps.send(.put(sweptKey, []), at: nil) { [self] _ in
                 completion.take()?(.success(firstLease))
             }
         }
