@@ -56,6 +56,14 @@ struct DroppedTailTests {
         #expect(stored.log.endOffset == 9 && stored.home.checkpoints.savedTails.isEmpty)
     }
 
+    @Test func `without a journal, a whole last batch with a bad checksum is saved as a corrupt replica`()
+        throws
+    {
+        try change(segment: 8) { $0[$0.count - 1] ^= 1 }
+        let stored = try StoredPartition(disk)
+        #expect(stored.log.endOffset == 9 && stored.home.checkpoints.savedTails.replicas.count == 1)
+    }
+
     @Test func `later segments stay in place if there is no room to save them`() throws {
         try change(segment: 0) { $0.removeLast(10) }
         disk.fail(.write, with: .noSpace, pathSuffix: "origin")

@@ -114,6 +114,7 @@ package final class DataLoop {
         case .shareOut: services.reader.resumeDeferred()
         case .synced(let outcomes): for outcome in outcomes { writer.synced(outcome) }
         case .journalWritten(let disk, let write): writer.journalWritten(disk, upTo: write)
+        case .journalAppended(let disk): writer.journalAppended(disk)
         case .advanced(let partitions):
             for partition in partitions { writer.wake(loop.id.bit, for: partition) }
         case .grew(let partitions):

@@ -17,6 +17,8 @@ package enum DataMessage: LoopMessage {
     case synced([SyncOutcome])
     /// A disk's journal is on the disk up to that write, for which this loop waits.
     case journalWritten(BrokerDisk, upTo: UInt64)
+    /// The control loop has added an entry to the disk's journal, and starts no writes itself.
+    case journalAppended(BrokerDisk)
     /// Work that this loop asked for is through.
     case worked(any Work)
     /// Records became readable: fetches or acknowledgements that wait here may be due.

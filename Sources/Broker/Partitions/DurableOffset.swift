@@ -57,16 +57,19 @@ struct DurableOffset: Sendable {
         }
     }
 
-    mutating func filesSynced(upTo end: Offset) {
+    /// - Returns: whether this made records durable that bypassed the journal.
+    @discardableResult
+    mutating func filesSynced(upTo end: Offset) -> Bool {
         inFiles = max(inFiles, end)
         value = max(value, end)
-        guard let besides else { return }
+        guard let besides else { return false }
         if end < besides.upperBound {
             self.besides = max(besides.lowerBound, end)..<besides.upperBound
         } else {
             self.besides = nil
             value = max(value, beyond)
         }
+        return end > besides.lowerBound
     }
 
     /// The log was cut.

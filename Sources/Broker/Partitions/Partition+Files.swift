@@ -302,6 +302,8 @@ extension Partition {
         package var sync: SyncRequest?
         package var wake: UInt64 = 0
         package var diskError: DiskError?
+        /// The journal has a new entry, whose write a data loop must start.
+        package var hasJournaled = false
     }
 
     /// A sync asked for in `loop` is done; what came in meanwhile is the next.
@@ -350,10 +352,14 @@ extension Partition {
         var synced = Synced()
         do throws(DiskError) {
             let inFiles = min(try log.syncCompleted(sync), log.endOffset)
-            let isContinuous = standing.withLock { standing in
-                standing.durable.filesSynced(upTo: inFiles)
+            let (hasBypassed, isContinuous) = standing.withLock { standing in
+                let hasBypassed = standing.durable.filesSynced(upTo: inFiles)
                 synced.wake = standing.durableMoved()
-                return standing.durable.isContinuous
+                return (hasBypassed, standing.durable.isContinuous)
+            }
+            if hasBypassed, !files.writeCaching, let journal = disk.journal {
+                noteUnsettled()
+                synced.hasJournaled = log.journalDurableEnd(inFiles, into: journal)
             }
             synced.sync = try files.nextSync(of: self, loop: loop, isAwaited: !isContinuous && !files.writeCaching)
         } catch {

@@ -31,7 +31,11 @@ final class JournalWriter {
                     write: write, partition: partition, writeBack: appended.writeBack,
                     fullTail: appended.fullTail))
         }
-        if !appendedTo.contains(where: { $0 === partition.disk }) { appendedTo.append(partition.disk) }
+        add(partition.disk)
+    }
+
+    func add(_ disk: BrokerDisk) {
+        if !appendedTo.contains(where: { $0 === disk }) { appendedTo.append(disk) }
     }
 
     func writeAll() {

@@ -239,9 +239,12 @@ package final class PartitionWriter {
     private func complete(_ synced: Partition.Synced, on partition: Partition) {
         if let error = synced.diskError { syncFailed(of: partition, error) }
         if let next = synced.sync { loop.turn.emit(.sync(next)) }
+        if synced.hasJournaled { journalAppended(partition.disk) }
         if partition.disk.isSettling.load(ordering: .relaxed) { loop.post(.control(.synced([]))) }
         wake(synced.wake, for: partition)
     }
+
+    package func journalAppended(_ disk: BrokerDisk) { journals.add(disk) }
 
     package func journalWritten(_ disk: BrokerDisk, upTo write: UInt64) {
         for partition in journals.takeDurable(on: disk, upTo: write) {

@@ -3,8 +3,8 @@ import Vocabulary
 
 /// What follows the first invalid byte above the recovery point, and is about to be truncated.
 ///
-/// A power loss leaves such a tail, of which nothing was acknowledged. But so does damage to batches that bypassed the
-/// journal and were fsynced after the last checkpoint. The files cannot tell these apart, so valid batches are saved.
+/// A power loss leaves such a tail, of which nothing was acknowledged. So does damage to batches that were fsynced after
+/// the last checkpoint, and only a journal can rule that out. Without one, the saved copy counts as a corrupt replica.
 struct DroppedTail {
     private let log: Log
     private let offset: Offset
@@ -40,9 +40,10 @@ struct DroppedTail {
         guard let tails = log.checkpoints?.savedTails, !start.cachesWrites else { return warning }
         // Until it is in sync again, this replica is no evidence in an election. The copy is then released.
         let replica =
-            start.acceptsMissingSegments
+            start.acceptsMissingSegments || start.hadJournal
             ? nil : SavedReplica(reading: log.directory, of: log.topicID, on: log.disk)
-        let isUnresolved = hasValidLaterSegment || replica != nil
+        let isLikelyAcknowledged = hasValidLaterSegment && !start.hadJournal
+        let isUnresolved = isLikelyAcknowledged || replica != nil
         do throws(DiskError) {
             let name = try SavedTailWriter.save(
                 parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: isUnresolved,
@@ -52,7 +53,7 @@ struct DroppedTail {
             return "\(warning), and saved them in \(name)"
         } catch {
             guard error.reason == .noSpace else { throw error }
-            guard hasValidLaterSegment else { return "\(warning); there is no room to save them" }
+            guard isLikelyAcknowledged else { return "\(warning); there is no room to save them" }
             throw LogError.corrupted(
                 path: parts[0].segment.path, offset: offset, position: parts[0].range.lowerBound,
                 detail:

@@ -93,7 +93,7 @@ package struct JournalRecovery {
         if let cut = place.cut, cut.journal == journal, number < cut.entriesBefore { return }
         if entry.isContinuous { place.durableOffset = entry.offsets.upperBound }
         // If only partition.metadata is lost, opening the log checks it against `durableOffset`.
-        guard place.isHere else { return }
+        guard place.isHere, !bytes.isEmpty else { return }
         if entry.offsets.upperBound <= place.marks.recoveryPoint ?? 0 { return }
         let file = try file(of: entry, in: place)
         if entry.isContinuous, place.checked.insert(entry.segment).inserted, try lacksBytes(before: entry, in: file, place) {

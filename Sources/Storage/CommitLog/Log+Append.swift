@@ -247,6 +247,19 @@ extension Log {
         writer?.append(to: journal, isContinuous: isContinuous, waiter: waiter)
     }
 
+    /// Records that the segments are durable below `end`. Recovery could otherwise take damage to batches that
+    /// bypassed the journal for a write that a crash interrupted.
+    /// - Returns: whether the journal took the entry.
+    package func journalDurableEnd(_ end: Offset, into journal: Journal) -> Bool {
+        guard isInPlace, end > segments[0].baseOffset else { return false }
+        // At position 0, an older release would create the segment if it is missing.
+        let entry = JournalEntry(
+            partition: topicPartition, topicID: topicID, offsets: end..<end,
+            segment: segments[segments.index(for: end + -1)].baseOffset, position: 1, byteCount: 0,
+            isContinuous: true)
+        return journal.append([(entry, 0..<0)], [], waiter: 0) != nil
+    }
+
     package func takeWriteBack() -> (file: FileID, position: Int64, count: Int)? {
         active.takeWriteback().map { (active.log, $0.lowerBound, $0.count) }
     }

@@ -59,14 +59,16 @@ extension Recovery {
                     detail: "\(detail); \(tail.validBatchCount) valid batch(es) follow")
             }
         }
-        try save(tail)
+        // A torn write usually leaves the file short. A whole batch with a bad checksum may have been acknowledged.
+        let needsEvidence = !start.hadJournal && !start.acceptsMissingSegments && !start.cachesWrites && check != nil
+        try save(tail, evenIfInvalid: needsEvidence && !endsInside(segment, position))
         report.truncatedBytes += segment.size - position
         try cut(segment, at: position)
         try dropSegments(from: index + 1)
     }
 
-    mutating func save(_ tail: DroppedTail) throws {
-        guard tail.validBatchCount > 0 else { return }
+    mutating func save(_ tail: DroppedTail, evenIfInvalid: Bool = false) throws {
+        guard tail.validBatchCount > 0 || evenIfInvalid else { return }
         report.warnings.append(try tail.save(start, now: now))
         report.droppedBatches += tail.validBatchCount
     }

@@ -10,6 +10,7 @@ package struct JournalEntry: Equatable, Sendable {
     package var segment: Offset
     /// Of the first byte in the segment's file.
     package var position: Int64
+    /// Zero for an entry that only records how far the segments are durable.
     package var byteCount: Int
     /// Once this is on the disk, so is all that the partition had before it.
     package var isContinuous: Bool

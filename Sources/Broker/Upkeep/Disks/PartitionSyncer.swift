@@ -65,6 +65,7 @@ final class PartitionSyncer {
         for (partition, synced) in work.results {
             if let error = synced.diskError { disks.failed(partition.disk, error) }
             if let next = synced.sync { loop.turn.emit(.sync(next)) }
+            if synced.hasJournaled { loop.post(.data(.journalAppended(partition.disk), to: LoopID(0))) }
             loop.wake(synced.wake, for: partition)
         }
         resumeJournalRounds()
