@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Measures tiered storage against MinIO, with a delay added to each request, and prints Markdown.
 
-    .venv/bin/python bench/tiered_storage.py NEEDLETAIL [--only read produce move segments]
+    .venv/bin/python bench/tiered_storage.py NEEDLETAIL [--only read produce downloads uploads move segments]
 
 Run it on an idle machine. The bucket is in /dev/shm, because a real store does not share the brokers' disk.
 """
 
 import argparse
+import base64
+import hashlib
 import json
 import os
 import random
@@ -14,6 +16,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -21,12 +24,14 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "Tests/Interop"))
 from broker import binary, eventually
 from cluster import Cluster, metric, write_snapshot
 from object_store import Bucket, fault_proxy, s3_server
 from share_workers import now_ms
-from tiering import EARLIEST_LOCAL, fetch, offset, wait_evicted
+from tiering import EARLIEST_LOCAL, fetch, offset, wait_evicted, wait_restore_point
 from wire import Connection, batch
 
 MEMORY = Path("/dev/shm")
@@ -116,8 +121,40 @@ def measure_read(options: argparse.Namespace) -> None:
         )
 
 
+@contextmanager
+def store_load(bucket: Bucket, megabytes_per_second: int) -> Iterator[None]:
+    """Has the store take and serve as much as the brokers would make it, in requests of the same sizes."""
+    body, stop = os.urandom(8 << 20), threading.Event()
+    digests = {
+        "x-amz-content-sha256": hashlib.sha256(body).hexdigest(),
+        "content-md5": base64.b64encode(hashlib.md5(body).digest()).decode(),
+    }
+
+    def transfer(number: int) -> None:
+        key = f"load/{number % 64}"
+        bucket.request("PUT", key, body, headers=digests)
+        for start in range(0, len(body), 1 << 20):
+            bucket.get(key, range(start, start + (1 << 20)))
+
+    def run() -> None:
+        with ThreadPoolExecutor(16) as pool:
+            number = 0
+            while not stop.wait(len(body) / 1e6 / megabytes_per_second):
+                number += 1
+                pool.submit(transfer, number)
+            pool.shutdown(cancel_futures=True)
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+
+
 def measure_produce(options: argparse.Namespace) -> None:
-    with on_s3(3, options.delay_ms) as (cluster, _), ThreadPoolExecutor() as pool:
+    with on_s3(3, options.delay_ms) as (cluster, bucket), ThreadPoolExecutor() as pool:
         fill(cluster, "history", 1, EVICTED)
         load = [
             "--create-topic",
@@ -133,10 +170,13 @@ def measure_produce(options: argparse.Namespace) -> None:
         rate = int(bench(cluster, "produce", "load", *load)["mbPerSecond"] / 2)
         # Unlimited, the reader and the store would take all the cores that they share with the brokers.
         cluster.tool("config", "set", "--cluster", f"remote.log.manager.fetch.max.bytes.per.second={rate * 10**6}")
-        plain, tiered = list[float](), list[float]()
+        plain, loaded, tiered = list[float](), list[float](), list[float]()
         for _round in range(options.rounds):
             os.sync()
             plain.append(bench(cluster, "produce", "load", *load, f"--rate={rate}MB")["latencyMs"]["p99"])
+            os.sync()
+            with store_load(bucket, rate):
+                loaded.append(bench(cluster, "produce", "load", *load, f"--rate={rate}MB")["latencyMs"]["p99"])
             os.sync()
             reader = pool.submit(bench, cluster, "consume", "history", "--duration=15s")
             result = bench(
@@ -145,14 +185,64 @@ def measure_produce(options: argparse.Namespace) -> None:
             tiered.append(result["latencyMs"]["p99"])
             read = reader.result()["mbPerSecond"]
         print(
-            f"Produce p99 at {rate} MB/s, by round: {plain} ms without tiering, {tiered} ms with uploads and a reader "
-            f"at {read:.0f} MB/s; ratio of the medians {statistics.median(tiered) / statistics.median(plain):.2f}."
+            f"Produce p99 at {rate} MB/s, by round: {plain} ms without tiering, {loaded} ms beside an equally busy "
+            f"store, {tiered} ms with uploads and a reader at {read:.0f} MB/s; "
+            f"ratio of the last two medians {statistics.median(tiered) / statistics.median(loaded):.2f}."
         )
+
+
+def measure_downloads(options: argparse.Namespace) -> None:
+    """librdkafka reads a topic of eight times the cache from its beginning."""
+    records = 500_000
+    with on_s3(1, options.delay_ms) as (cluster, _):
+        for partitions in 1, 32, 256:
+            topic = f"history-{partitions}"
+            cluster.create(topic, [[1]] * partitions, EVICTED)
+            bench(cluster, "produce", topic, "--record-size=1024", "--batch-bytes=16KiB", f"--records={records}")
+            wait_evicted(cluster, topic)
+            ratios = []
+            for fetch_bytes in 16 << 10, 300 << 10, 1 << 20:
+                restart(cluster)
+                config = {"group.id": "unused", "enable.auto.commit": False, "fetch.queue.backoff.ms": 10}
+                with Consumer(cluster.client_config(config | {"max.partition.fetch.bytes": fetch_bytes})) as consumer:
+                    consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in range(partitions)])
+                    count = 0
+                    while count < records:
+                        count += len(consumer.consume(10_000, 1))
+                downloaded = metric(cluster.servers[0], "broker_remote_downloaded_bytes_total")
+                ratios.append(f"{downloaded / (records * 1024):.2f} at {fetch_bytes >> 10} KiB")
+            print(f"Bytes downloaded per byte read from {partitions} partitions, by fetch size: {', '.join(ratios)}.")
+            cluster.tool("topic", "delete", topic)
+
+
+def measure_uploads(options: argparse.Namespace) -> None:
+    with on_s3(1, options.delay_ms) as (cluster, _):
+        server = cluster.servers[0]
+        cluster.tool("config", "set", "--cluster", "remote.storage.upload.interval.ms=4000")
+        retained = KEPT | {"segment.bytes": str(4 << 20), "retention.bytes": str(40 << 20)}
+        for policy in "delete", "compact,delete":
+            # Compaction's own output does not count.
+            cluster.create("t", [[1]], retained | {"cleanup.policy": policy, "min.compaction.lag.ms": "3600000"})
+            before = metric(server, "broker_remote_uploaded_bytes_total")
+            bench(cluster, "produce", "t", "--record-size=1024", "--records=200000", "--rate=10MB", "--keys=200000")
+            wait_restore_point(cluster)
+            ratio = (metric(server, "broker_remote_uploaded_bytes_total") - before) / (200_000 * 1024)
+            print(f"Bytes uploaded per byte produced, with cleanup.policy={policy}: {ratio:.2f}.")
+            cluster.tool("topic", "delete", "t")
+        partitions, points = 200, 8
+        cluster.create("slow", [[1]] * partitions, KEPT)
+        counts = []
+        for _point in range(points + 2):
+            cluster.write("slow", {index: [b"value"] for index in range(partitions)})
+            wait_restore_point(cluster)
+            counts.append(metric(server, "broker_remote_requests_total"))
+        cost = (counts[-1] - counts[1]) / partitions / points
+        print(f"Requests per slowly written partition and restore point, with {partitions} partitions: {cost:.2f}.")
 
 
 def measure_move(options: argparse.Namespace) -> None:
     with on_s3(2, options.delay_ms) as (cluster, _):
-        for topic, config in ("tiered", KEPT), ("plain", {}):
+        for topic, config in ("tiered", EVICTED), ("plain", {}):
             fill(cluster, topic, 5, config)
             began = time.monotonic()
             cluster.tool("topic", "reassign", topic, "--replicas", 2)
@@ -196,7 +286,14 @@ def measure_segments(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {"read": measure_read, "produce": measure_produce, "move": measure_move, "segments": measure_segments}
+    parts = {
+        "read": measure_read,
+        "produce": measure_produce,
+        "downloads": measure_downloads,
+        "uploads": measure_uploads,
+        "move": measure_move,
+        "segments": measure_segments,
+    }
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("needletail", type=Path, help="a release build")
     parser.add_argument("--only", nargs="+", choices=parts, default=list(parts))

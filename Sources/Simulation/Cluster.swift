@@ -223,7 +223,7 @@ package final class Cluster {
     func isInSync(_ partition: Partition, on node: SimulatedNode) -> Bool { partitionChecker.isInSync(partition, on: node) }
 
     func noteLedgerTopics(_ specs: [TopicSpec]) {
-        partitionChecker.ledgerTopics = Set(specs.map(\.name))
+        partitionChecker.ledgerTopics = Set(specs.map(\.name) + [BackupCommands.copyName])
         partitionChecker.uncleanTopics = Set(specs.filter(\.isUnclean).map(\.name))
         kafka.pinnedTopics = partitionChecker.uncleanTopics
     }

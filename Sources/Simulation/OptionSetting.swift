@@ -74,13 +74,17 @@ package struct OptionSetting {
             Bool(text).map { options.tiering.lastingFault = $0 ? .outage : nil }
         }
         all["lastingStoreFault"] = { options, text in
-            [StoreOptions.Fault.outage, .hang, .throttle].first { $0.rawValue == text }.map {
+            [StoreOptions.Fault.outage, .hang, .throttle, .stuckPartitions].first { $0.rawValue == text }.map
+            {
                 options.tiering.lastingFault = $0
             }
         }
         all["trial"] = plain(\.tiering.hasTrial)
         all["refusesDeletes"] = plain(\.tiering.refusesDeletes)
         all["restore"] = setter(\.tiering.restore, parse: TieringOptions.Restore.init)
+        all["pointRetentionMs"] = number(\.store.pointRetentionMs, min: 0)
+        all["restoresEarlierPoint"] = plain(\.tiering.restoresEarlierPoint)
+        all["movesOriginal"] = plain(\.tiering.movesOriginal)
         all["restoredBrokers"] = number(\.tiering.restoredBrokers, min: 1)
         return all
     }

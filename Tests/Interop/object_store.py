@@ -93,7 +93,7 @@ class Bucket:
         parameters = urlencode(sorted((query or {}).items()), quote_via=quote)
         fields = {
             "host": f"127.0.0.1:{self.port}",
-            "x-amz-content-sha256": hashlib.sha256(body).hexdigest(),
+            "x-amz-content-sha256": (headers or {}).get("x-amz-content-sha256") or hashlib.sha256(body).hexdigest(),
             "x-amz-date": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()),
         } | (headers or {})
         fields["authorization"] = _authorization(method, path, parameters, fields)

@@ -12,6 +12,7 @@ from commands import run
 from mirroring import transactional_producer
 from share_workers import drain, share_consumer
 from stored_bucket import BUCKETS, VALUES
+from stored_data import ARCHIVES, NO_EXPIRY, records_of
 from tiering import (
     COMPACTED,
     EARLIEST,
@@ -232,7 +233,7 @@ def test_an_offline_topic_without_tiering_holds_up_no_restore_point(start, bucke
     assert restored.committed("g", "plain") == 1 <= offset(restored, "plain", LATEST)
 
 
-@pytest.mark.parametrize("level", [9])
+@pytest.mark.parametrize("level", [9, 11, 12])
 def test_a_released_bucket_is_restored(start, bucket, level):
     with tarfile.open(BUCKETS / f"level{level}.tar.xz") as archive:
         archive.extractall(bucket.parent)
@@ -241,3 +242,14 @@ def test_a_released_bucket_is_restored(start, bucket, level):
     restore(restored, bucket)
     assert restored.values("t") == restored.values("c") == {0: VALUES}
     assert restored.committed("g", "t") == 7 and "setting" in znode(restored, "get", "/app")
+
+
+@pytest.mark.parametrize("release", ["f99db34", "5ad7f61", "level11"], ids=["level9", "level10", "level11"])
+def test_the_bucket_of_a_stored_cluster_is_verified_and_restored(start, bucket, release):
+    with tarfile.open(ARCHIVES / f"{release}-cluster-stopped.tar.xz") as archive:
+        expected = json.load(archive.extractfile("manifest.json"))["records"]["tiered"]
+        archive.extractall(bucket.parent, [member for member in archive if member.name.startswith("bucket")])
+    restored = start(1, NO_EXPIRY)
+    assert "no damage" in restore(restored, bucket, "--verify").stdout
+    restore(restored, bucket)
+    assert expected and records_of(restored, "tiered") == expected

@@ -25,6 +25,8 @@ from tiering import (
     wait_restore_point,
 )
 
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
 
 @pytest.fixture(scope="module")
 def bucket():
@@ -106,8 +108,11 @@ def test_a_replica_is_added_while_the_store_hangs(new_cluster, bucket, proxy):
 def test_deletions_cancel_one_restore_point_and_then_wait_without_taking_later_records(new_cluster, bucket, proxy):
     cluster = new_cluster(1, properties(bucket.url("held"))).start()
     cluster.create("t", [[1]], {"remote.storage.enable": "true"})
+    cluster.write("t", {0: [b"earlier"] * 2})
     for _ in range(2):
         wait_restore_point(cluster)
+    # A point then waits long for its uploads, and each deletion starts one.
+    cluster.tool("config", "set", "--cluster", "remote.storage.upload.interval.ms=600000")
     admin, ends = AdminClient(cluster.client_config()), itertools.count(1)
 
     def delete(end, seconds):
@@ -140,6 +145,30 @@ def test_config_check_probes_the_bucket(new_cluster, bucket, proxy, monkeypatch)
     assert (
         refused.returncode == 1 and "SignatureDoesNotMatch" in refused.stderr and "wrong-secret" not in refused.stderr
     )
+
+
+def test_the_probe_warns_of_a_versioned_bucket_under_a_prefix_that_needs_escaping(new_cluster, monkeypatch):
+    with s3_server() as own:
+        for name, value in own.environment().items():
+            monkeypatch.setenv(name, value)
+        file = str(new_cluster(1, properties(own.url("env=prod/a+b"))).servers[0].write_properties())
+        done = needletail("config", "check", file, "--probe-bucket")
+        assert "object store works" in done.stdout and "versioned" not in done.stderr
+        own.request("PUT", "", VERSIONING, {"versioning": ""})
+        assert "versioned, and no lifecycle rule" in needletail("config", "check", file, "--probe-bucket").stderr
+
+
+def test_a_slowly_written_partition_costs_two_requests_for_each_restore_point(new_cluster, bucket, proxy):
+    count = 100
+    cluster = new_cluster(1, properties(bucket.url("slow")) | {"remote.storage.upload.interval.ms": 3000}).start()
+    cluster.create("t", [[1]] * count, {"remote.storage.enable": "true"})
+    for round in range(3):
+        if round == 2:
+            proxy.requests.clear()
+        cluster.write("t", {index: [b"value"] for index in range(count)})
+        wait_restore_point(cluster)
+        eventually(lambda: sum(key.endswith(".manifest") for key in bucket.list("slow/")) == count, 30)
+    assert 2 * count <= sum("topics" in target for _, target in proxy.requests) < 2.4 * count
 
 
 def test_a_lookup_of_a_local_time_needs_no_store(new_cluster, bucket, proxy):

@@ -190,7 +190,7 @@ def test_a_lost_object_is_an_error_and_not_a_gap(start, bucket, is_missing):
 
 
 def test_a_new_replica_copies_no_uploaded_records_and_can_lead(start):
-    cluster, values = start(3), numbered(300)
+    cluster, values = start(3, {"follower.fetch.last.tiered.offset.enable": "true"}), numbered(300)
     cluster.create("t", [[1, 2]], {"remote.storage.enable": "true", "local.retention.ms": "3600000"})
     cluster.write("t", {0: values})
     eventually(lambda: offset(cluster, "t", LAST_TIERED) == 299, timeout=30)
@@ -204,9 +204,10 @@ def test_a_new_replica_copies_no_uploaded_records_and_can_lead(start):
     assert offset(cluster, "t", EARLIEST_LOCAL) == 0
 
 
-def test_a_topic_without_local_retention_keeps_its_records_when_tiering_ends_after_a_move(start):
+@pytest.mark.parametrize("retention", ["-2", "3600000"])
+def test_records_within_the_local_retention_stay_when_tiering_ends_after_a_move(start, retention):
     cluster, values = start(2), numbered(300)
-    cluster.create("t", [[1]], {"remote.storage.enable": "true"})
+    cluster.create("t", [[1]], {"remote.storage.enable": "true", "local.retention.ms": retention})
     cluster.write("t", {0: values})
     eventually(lambda: offset(cluster, "t", LAST_TIERED) == 299, timeout=30)
     cluster.tool("topic", "reassign", "t", "--replicas", "2", "--wait")

@@ -109,6 +109,36 @@ struct RemoteControllerTests {
         #expect(cluster.image.remote.schedule.phase == nil && cluster.image.remote.schedule.problem != nil)
     }
 
+    @Test
+    func `a partial point keeps the last complete one, and accepts a first upload that began before it`()
+        throws
+    {
+        var cluster = try Cluster.tiered(level: .retainedPoints)
+        try cluster.createTiered()
+        let complete = try cluster.attempt(upTo: .writing)
+        try cluster.remote(.finishPoint(id: complete.id, digest: .zero))
+        var manifest = RemoteLogState.Manifest(
+            name: ObjectName(
+                history: .zero, metadataOffset: cluster.image.lastOffset.value, leaderEpoch: 0, nonce: 1),
+            isBackup: true)
+        manifest.end = 10
+        for _ in 0..<2 {
+            let point = try cluster.attempt(upTo: .writing)
+            try cluster.remote(.finishPoint(id: point.id, digest: .zero, RestoreSchedule.Shortfall(["t-0"])))
+            #expect(
+                cluster.image.remote.schedule.newest?.id == point.id
+                    && cluster.image.remote.schedule.completeID == complete.id)
+        }
+        var overtaken = cluster
+        let last = try overtaken.attempt(upTo: .writing)
+        try overtaken.remote(.finishPoint(id: last.id, digest: .zero))
+        #expect(overtaken.image.remote.schedule.partial == nil)
+        let commit = RemoteCommand.commit(
+            try cluster.key("t"), 0, previous: nil, RemoteLogState(manifest: manifest))
+        #expect(throws: MetadataError.self) { try overtaken.remote(commit) }
+        try cluster.remote(commit)
+    }
+
     @Test func `a cluster tells its own failed attempts from a clone's points`() throws {
         var cluster = try Cluster.tiered()
         var names: [String] = []

@@ -82,7 +82,7 @@ struct ContractTests {
         let (http, deadline) = (HTTPClient(authoritiesPath: nil), Deadline(timeoutMs: 30_000))
         let credentials = try CredentialChain(settings: s3, http: http, deadline: deadline).load()
         var request = HTTPMessage(
-            method: "PUT", url: s3.url(bucket: "needletail", key: "corrupt", region: ""),
+            method: "PUT", url: try S3Address(s3, nil).url(bucket: "needletail", key: "corrupt", region: ""),
             headers: ["content-md5": Base64.encode(HashFunction.md5.hash([1]))], body: [1])
         Signer(credentials: credentials, region: "us-east-1", service: "s3").sign(
             &request, digest: HashFunction.sha256.hash([1]))

@@ -20,7 +20,7 @@ struct S3Tests {
             }
             #expect(error?.description.contains(name) == true)
         }
-        let aws = try S3Settings(property: { _ in nil }, environment: [:])
+        let aws = try S3Address(S3Settings(property: { _ in nil }, environment: [:]), nil)
         #expect(aws.url(bucket: "b", key: "k", region: "r").origin.authority == "b.s3.r.amazonaws.com")
         #expect(aws.url(bucket: "b.c", key: "k", region: "r").path == "/b.c/k")
     }
@@ -28,11 +28,11 @@ struct S3Tests {
     @Test func transientFailuresAreRetriedAFewTimes() throws {
         let server = MockServer(
             .error(200, "InternalError"), .status(429), .closing("HTTP/1.1 200"), .status(200),
-            .error(503, "SlowDown"))
+            .error(400, "ThrottlingException"))
         let store = try makeStore(server)
         try store(.put("key", [1]))
         #expect(store.failure()?.reason == .unavailable)
-        #expect(server.requests.count == 8 && server.connections == 2)
+        #expect(server.requests.count == 4 + 7 && server.connections == 2)
         #expect(server.requests[0].contains("content-md5: "))
     }
 

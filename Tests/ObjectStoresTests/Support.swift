@@ -7,13 +7,13 @@ let staticKeys: [String: String] = ["AWS_ACCESS_KEY_ID": "static", "AWS_SECRET_A
 /// Every AWS service is at `server`, so that no test can leave this machine.
 func makeStore(
     _ server: MockServer, url: String = "s3://bucket/root", timeoutMs: Int = 30_000,
-    environment: [String: String] = staticKeys
+    environment: [String: String] = staticKeys, properties: [String: String] = [:]
 ) throws -> PooledObjectStore {
     let local = [
         "AWS_ENDPOINT_URL": server.url, "AWS_EC2_METADATA_SERVICE_ENDPOINT": server.url,
         "AWS_EC2_METADATA_DISABLED": "true",
     ]
-    let properties = ["remote.storage.request.timeout.ms": "\(timeoutMs)"]
+    let properties = properties.merging(["remote.storage.request.timeout.ms": "\(timeoutMs)"]) { $1 }
     return PooledObjectStore(
         try StoreSettings(
             url: url, property: { properties[$0] }, environment: local.merging(environment) { $1 }))

@@ -149,6 +149,12 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case uploadsAgainAfterRetention = 71
         /// One failed request restarts a whole upload.
         case restartsFailedUploads = 72
+        /// A restore point waits for every partition, however long that takes.
+        case waitsForEveryUpload = 73
+        /// A partial restore point advances the partitions that share transactions with one that is behind.
+        case splitsPartialTransactions = 74
+        /// Dropping a restore point deletes objects that an earlier one uses.
+        case thinsEarlierPoints = 75
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -69,7 +69,8 @@ package final class DescribeLogDirsHandler: APIHandler {
     {
         var partition = DescribeLogDirsResponse.DescribeLogDirsPartition()
         (partition.partitionIndex, partition.partitionSize) = (replica.index, replica.bytes)
-        (partition.remoteBytes, partition.uploadLagBytes) = replica.remote ?? (-1, -1)
+        (partition.remoteBytes, partition.uploadLagBytes, partition.offsetsToDownload) =
+            replica.remote ?? (-1, -1, -1)
         return partition
     }
 }

@@ -48,9 +48,15 @@ package final class RestoreClusterHandler: APIHandler {
         }
         if request.resetsBucket { return ownership.resetStore() }
         if request.originalIsGone { return ownership.ownSources(force: request.force) }
-        ClusterRestore(loop: loop, controller: controller, completion: respond).restore(
-            from: request.url, history: request.history == .zero ? nil : request.history,
-            isDryRun: request.validateOnly, acceptsDamage: request.force)
+        do {
+            try ClusterRestore(from: request.url, loop: loop, controller: controller, completion: respond)
+                .restore(
+                    history: request.history == .zero ? nil : request.history,
+                    at: request.timestamp < 0 ? nil : Timestamp(milliseconds: request.timestamp),
+                    isDryRun: request.validateOnly, acceptsDamage: request.force)
+        } catch {
+            respond(.failure(error))
+        }
     }
 
     private static func describe(_ plan: RestorePlan) -> RestoreClusterResponse {

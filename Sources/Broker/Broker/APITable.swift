@@ -100,6 +100,8 @@ package enum APITable {
             .control { ElectLeadersHandler(loop: $0.loop, controller: $0.controller) },
             .control { UnregisterBrokerHandler(loop: $0.loop, controller: $0.controller) },
             .control { RestoreClusterHandler(loop: $0.loop, controller: $0.controller) },
+            .control { DescribeRestorePointsHandler(loop: $0.loop) },
+            .control { ReadRestorePointHandler(loop: $0.loop) },
             .control { UpdateFeaturesHandler(controller: $0.controller) },
 
             .control { DescribeAclsHandler(loop: $0.loop) },

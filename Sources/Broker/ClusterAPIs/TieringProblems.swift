@@ -37,6 +37,15 @@ extension [DescribeClusterResponse.TieringProblem] {
         if let problem = counters.deletionProblem {
             add("undeleted_objects", "\(broker) cannot delete unused objects: \(problem).")
         }
+        if let problem = counters.backfillProblem {
+            add("incomplete_download", "\(broker) cannot download \(problem).")
+        }
+        if let source = counters.missingSource {
+            add(
+                "missing_original",
+                "The restored records of history \(source.history) are no longer at \(source.url ?? "remote.storage.url")."
+            )
+        }
         let schedule = image.remote.schedule
         if let history = schedule.restoring {
             add("unfinished_restore", "The restore from history \(history) is unfinished.")
@@ -44,6 +53,14 @@ extension [DescribeClusterResponse.TieringProblem] {
             schedule.isForked || counters.restorePointAgeMs > 2 * intervalMs
         {
             add("old_restore_point", "The restore point is overdue: \(problem).")
+        } else if let shortfall = schedule.partial?.shortfall, let intervalMs = counters.uploadIntervalMs,
+            counters.restorePointAgeMs > 2 * intervalMs
+        {
+            let more = Int(shortfall.partitionCount) - shortfall.names.count
+            add(
+                "partial_restore_point",
+                "The restore point lacks the newest records of \(shortfall.names.joined(separator: ", "))\(more > 0 ? " and \(more) more partitions" : "")."
+            )
         }
     }
 }

@@ -1,7 +1,7 @@
 import CommitLog
 import Consensus
 package import Loops
-import Metadata
+package import Metadata
 package import Ports
 package import Vocabulary
 
@@ -94,15 +94,21 @@ package struct QuorumRecovery {
             otherBrokers: image.nodesByID.map(\.id).filter { $0 != config.nodeID && !lostIDs.contains($0) })
     }
 
+    /// The survivor's metadata.
+    package var image: ClusterImage { stored.state.metadata.image }
+
     /// Takes effect when the snapshot gets its name. After a failure it can be run again.
+    /// - Parameter newer: see `BucketCatchUp`.
     @_optimize(none)
-    package func apply(using random: inout some RandomNumberGenerator) throws(StartError) {
+    package func apply(adding newer: [MetadataRecord] = [], using random: inout some RandomNumberGenerator)
+        throws(StartError)
+    {
         let id = SnapshotID(
             end: plan.metadataEnd + Self.offsetMargin, term: LeaderEpoch(stored.term.value + Self.termMargin))
         let header = SnapshotFile.Header(
             id: id, timestamp: now, voters: PlacedVoterSet(offset: id.end + -1, voters: VoterSet([voter])))
         var sections = SnapshotSections(
-            header, loss.image(historyID: UUID128(using: &random)), stored.state.coordination)
+            header, loss.image(historyID: UUID128(using: &random), adding: newer), stored.state.coordination)
         var bytes: [UInt8] = []
         while let section = sections.next() { bytes += section }
         do throws(DiskError) {

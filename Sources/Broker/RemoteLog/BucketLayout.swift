@@ -16,9 +16,13 @@ package struct BucketLayout: Sendable {
     /// An empty object for each history that has taken this one over.
     package var claims: String { root + "claims/" }
     package var cluster: String { root + "cluster/" }
+    package var tombstones: String { cluster + "expired/" }
     package var heartbeat: String { cluster + "heartbeat" }
     /// An empty object that is written when a collection has listed every partition.
     package var swept: String { cluster + "swept" }
+
+    /// An empty object that is written before anything of that restore point is deleted.
+    package func tombstone(of point: String) -> String { tombstones + point }
 
     package func marker(_ id: UInt64) -> String { cluster + "marker-" + String(id, radix: 16) }
 

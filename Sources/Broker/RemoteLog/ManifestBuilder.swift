@@ -7,6 +7,8 @@ package import Vocabulary
 package struct RemoteSizes: Sendable {
     package var blockBytes: Int = 1 << 20
     package var segmentBytes: Int = 8 << 20
+    /// Nil: segments get no `ChunkTable`, which older releases cannot read.
+    package var chunkBytes: Int? = 8 << 10
     package var pageSegments: Int = 128
 
     package init() {}
@@ -34,6 +36,7 @@ package struct ManifestBuilder {
     // The segment in progress.
     private var bytes: [UInt8] = []
     private var blocks: [Extent.Block] = []
+    private var chunks: ChunkTable = ChunkTable()
     private var aborted: [(transaction: AbortedTransaction, marker: Offset)] = []
 
     /// - Parameter previous: is continued, without its segments before `start`.
@@ -76,6 +79,7 @@ package struct ManifestBuilder {
         throws(LogError)
     {
         var (position, maxTimestamp) = (0, Int64(-1))
+        var (chunkStart, checksum) = (0, UInt32(0))
         while position < block.count {
             let span = block.span.bytes
             // The checksum covers neither the base offset nor the leader epoch.
@@ -91,6 +95,10 @@ package struct ManifestBuilder {
                     path: "\(partition)", offset: end, position: Int64(position),
                     detail: "batch checksum, offset or epoch mismatch")
             }
+            if position > chunkStart, position + header.sizeInBytes - chunkStart > sizes.chunkBytes ?? .max {
+                checksum = chunks.add(span.extracting(chunkStart..<position), end: end, after: checksum)
+                chunkStart = position
+            }
             if header.partitionLeaderEpoch > lastEpoch.value {
                 manifest.epochs.append((LeaderEpoch(header.partitionLeaderEpoch), Offset(header.baseOffset)))
             }
@@ -104,10 +112,11 @@ package struct ManifestBuilder {
             if header.maxTimestamp >= 0 { disorderMs = max(disorderMs, newestTime - header.maxTimestamp) }
             position += header.sizeInBytes
         }
-        blocks.append(
-            Extent.Block(range: ObjectRange(of: block, at: bytes.count), end: end, maxTimestamp: maxTimestamp)
-        )
-        if blocks.count == 2 { bytes.reserveCapacity(sizes.segmentBytes) }
+        checksum = chunks.add(block.span.bytes.extracting(chunkStart..<position), end: end, after: checksum)
+        let range = ObjectRange(position: bytes.count, byteCount: block.count, checksum: checksum)
+        blocks.append(Extent.Block(range: range, end: end, maxTimestamp: maxTimestamp))
+        // With room for the chunk table.
+        if blocks.count == 2 { bytes.reserveCapacity(sizes.segmentBytes + sizes.segmentBytes / 256) }
         bytes += block
     }
 
@@ -138,6 +147,11 @@ package struct ManifestBuilder {
         segment.time =
             segment.maxTimestamp >= 0 ? segment.maxTimestamp : blocks.isEmpty ? 0 : now.milliseconds
         segment.blocks = exchange(&blocks, with: [])
+        if case let table = exchange(&chunks, with: ChunkTable()), table.chunks.count > segment.blocks.count {
+            let encoded = table.encode()
+            segment.chunks = ObjectRange(of: encoded, at: bytes.count)
+            bytes += encoded
+        }
         if !bytes.isEmpty { add(exchange(&bytes, with: []), segment.name, .log) }
         if let offset = aborted.map(\.transaction.firstOffset).min() {
             let index = RemoteItem.encode(aborted: exchange(&aborted, with: []))

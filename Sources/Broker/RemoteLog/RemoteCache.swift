@@ -38,10 +38,14 @@ package final class RemoteCache: Sendable {
         var (bytes, reservedBytes, bytesMax): (Int, Int, Int) = (0, 0, 64 << 20)
         var clock: Int64 = 0
         var streaks: [Position: Int] = [:]
+        /// The partitions that were read in this period and in the one before.
+        var readers: (current: Set<TopicIDPartition>, previousCount: Int) = ([], 0)
+        var periodEnd: Instant = Instant(nanoseconds: 0)
     }
 
     private static let reservationMs: Int64 = 2000
     private static let failureMs: Int64 = 500
+    private static let periodMs: Int64 = 5000
     private static let streaksMax: Int = 8192
 
     private let state: Mutex<State> = Mutex(State())
@@ -59,6 +63,21 @@ package final class RemoteCache: Sendable {
             state.clock += 1
             state.entries[item]?.rank = state.clock
             return loaded
+        }
+    }
+
+    func contains(_ item: RemoteItem, now: Instant) -> Bool {
+        state.withLock { Self.entry(item, &$0, now) != nil }
+    }
+
+    /// For an item that this broker has written.
+    func add(_ item: RemoteItem, _ loaded: Loaded) {
+        state.withLock { state in
+            guard state.entries[item] == nil, item.cost < state.bytesMax / 16 else { return }
+            state.clock += 1
+            state.entries[item] = Entry(loaded: loaded, isReserved: false, rank: state.clock, cost: item.cost)
+            state.bytes += item.cost
+            if state.bytes > state.bytesMax { Self.evict(&state) }
         }
     }
 
@@ -110,13 +129,26 @@ package final class RemoteCache: Sendable {
         }
     }
 
-    /// - Returns: how many blocks were read in sequence up to `end`.
-    func noteRead(of partition: TopicIDPartition, from start: Offset, to end: Offset, blocks: Int) -> Int {
+    /// How many bytes may be downloaded before a reader at that offset asks for them. That grows while it reads in
+    /// sequence, up to the partition's share of the cache. More would be evicted unread.
+    func allowance(of partition: TopicIDPartition, at offset: Offset, now: Instant) -> Int {
         state.withLock { state in
-            let streak = (state.streaks[Position(partition: partition, offset: start)] ?? 0) + blocks
+            if now >= state.periodEnd {
+                let isRecent = now.milliseconds(since: state.periodEnd) < Self.periodMs
+                state.readers = ([], isRecent ? state.readers.current.count : 0)
+                state.periodEnd = now.adding(milliseconds: Self.periodMs)
+            }
+            state.readers.current.insert(partition)
+            let share = state.bytesMax / 2 / max(state.readers.current.count, state.readers.previousCount)
+            return min(share, 2 * (state.streaks[Position(partition: partition, offset: offset)] ?? 0))
+        }
+    }
+
+    func noteRead(of partition: TopicIDPartition, from start: Offset, to end: Offset, byteCount: Int) {
+        state.withLock { state in
+            let streak = (state.streaks[Position(partition: partition, offset: start)] ?? 0) + byteCount
             if state.streaks.count >= Self.streaksMax { state.streaks.removeAll(keepingCapacity: true) }
             state.streaks[Position(partition: partition, offset: end)] = streak
-            return streak
         }
     }
 

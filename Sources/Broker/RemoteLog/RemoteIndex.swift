@@ -26,6 +26,16 @@ package struct RemoteIndex {
         try objects.get(item(page.name, .page, page.index)).manifest.segments
     }
 
+    /// Spares the writer of the manifest the requests to read it back for its next upload.
+    package func remember(object bytes: [UInt8]) {
+        for item in [
+            item(pointer.name, .manifest, pointer.segments),
+            item(pointer.name, .producers, pointer.producers),
+        ] {
+            objects.add(item, item.decode(Array(bytes[item.range.bytes])))
+        }
+    }
+
     /// Visits the segments that end after `offset`, while `body` returns true.
     /// - Parameter isWanted: sees each page before its segments, and can skip it.
     func forEachSegment(
@@ -45,7 +55,7 @@ package struct RemoteIndex {
     }
 
     /// The aborted transactions that overlap the range, by their first offset.
-    func aborted(in range: Range<Offset>) throws(RemoteError) -> [AbortedTransaction] {
+    package func aborted(in range: Range<Offset>) throws(RemoteError) -> [AbortedTransaction] {
         if Canary.forgetsRemoteAborts.isChosen { return [] }
         var found: [AbortedTransaction] = []
         try forEachSegment(

@@ -6,12 +6,13 @@ import Vocabulary
 
 /// A range of an object that is read, verified and cached as a whole.
 package struct RemoteItem: Hashable, Sendable {
-    enum Content { case batches, aborted, page, manifest, producers }
+    enum Content { case batches, chunks, aborted, page, manifest, producers }
 
     /// Only the field of the item's content is set.
     package struct Value: Sendable {
         var bytes: [UInt8] = []
         var manifest: RemoteManifest = RemoteManifest()
+        var chunks: ChunkTable = ChunkTable()
         /// By the offset of their marker.
         var aborted: [(transaction: AbortedTransaction, marker: Offset)] = []
     }
@@ -20,11 +21,13 @@ package struct RemoteItem: Hashable, Sendable {
     package let name: ObjectName
     let content: Content
     package let range: ObjectRange
+    /// For a part of a block, the checksum of the bytes before it, which that of `range` continues.
+    var seed: UInt32 = 0
 
     package var key: String {
         let kind: BucketLayout.Kind =
             switch content {
-            case .batches: .log
+            case .batches, .chunks: .log
             case .aborted: .aborted
             case .page: .page
             case .manifest, .producers: .manifest
@@ -38,14 +41,15 @@ package struct RemoteItem: Hashable, Sendable {
     var cost: Int { 2048 + Int(range.byteCount) * (hasRecords ? 1 : 3) }
 
     package func decode(_ bytes: [UInt8]) -> Result<Value, ObjectError> {
-        guard ObjectRange(of: bytes, at: Int(range.position)) == range else {
+        guard bytes.count == range.byteCount, crc32c(bytes.span.bytes, seed: seed) == range.checksum else {
             return .failure(ObjectError(.corrupt, "\(key) is corrupt in bytes \(range.bytes)"))
         }
         if content == .batches || content == .producers { return .success(Value(bytes: bytes)) }
         var input = FieldReader(slice: bytes[...])
         do throws(FieldError) {
-            try input.version()
+            if content == .chunks { return .success(Value(chunks: try ChunkTable(from: &input))) }
             if content != .aborted { return .success(Value(manifest: try RemoteManifest.decode(&input))) }
+            try input.version()
             return .success(
                 Value(
                     aborted: try input.array { input throws(FieldError) in

@@ -25,6 +25,8 @@ struct Extent: Sendable {
     var index: ObjectRange = ObjectRange()
     /// A segment without any stands for records that were lost before their upload.
     var blocks: [Block] = []
+    /// The `ChunkTable` after the last block. It is empty in a small segment.
+    var chunks: ObjectRange = ObjectRange()
 
     init(_ name: ObjectName) { self.name = name }
 
@@ -41,7 +43,8 @@ struct Extent: Sendable {
 
     var hasAborted: Bool { firstAborted < end }
 
-    func encode(to out: inout FieldWriter) {
+    func encode(to out: inout FieldWriter, hasChunks: Bool) {
+        if hasChunks { chunks.encode(to: &out) }
         name.encode(to: &out)
         for value in [
             end.value, byteCount, segmentCount, maxTimestamp, time, firstAborted.value, lastStable.value,
@@ -54,7 +57,8 @@ struct Extent: Sendable {
         }
     }
 
-    init(from input: inout FieldReader) throws(FieldError) {
+    init(from input: inout FieldReader, hasChunks: Bool) throws(FieldError) {
+        if hasChunks { chunks = try ObjectRange(from: &input) }
         name = try ObjectName(from: &input)
         (end, byteCount, segmentCount) = try (Offset(input.zigzag64()), input.zigzag64(), input.zigzag64())
         (maxTimestamp, time) = try (input.zigzag64(), input.zigzag64())
@@ -71,14 +75,17 @@ struct Extent: Sendable {
 /// A partition's remote segments in offset order: the older ones in pages, and then the newest. A page has the
 /// same format, with segments only.
 struct RemoteManifest: Sendable {
+    private enum Version: UInt64 { case plain = 0, withChunks = 1 }
+
     var pages: [Extent] = []
     var segments: [Extent] = []
     var epochs: [(epoch: LeaderEpoch, start: Offset)] = []
 
     func encode() -> [UInt8] {
         var out = FieldWriter()
-        out.putVersion()
-        for extents in [pages, segments] { out.put(extents) { $1.encode(to: &$0) } }
+        let hasChunks = segments.contains { $0.chunks.byteCount > 0 }
+        out.put(type: hasChunks ? Version.withChunks : .plain)
+        for extents in [pages, segments] { out.put(extents) { $1.encode(to: &$0, hasChunks: hasChunks) } }
         out.put(epochs) { out, entry in
             out.put(zigzag: entry.epoch.value)
             out.put(zigzag: entry.start.value)
@@ -87,8 +94,12 @@ struct RemoteManifest: Sendable {
     }
 
     static func decode(_ input: inout FieldReader) throws(FieldError) -> RemoteManifest {
-        try RemoteManifest(
-            pages: input.array(Extent.init(from:)), segments: input.array(Extent.init(from:)),
+        let hasChunks = try input.type(Version.self) == .withChunks
+        func extent(_ input: inout FieldReader) throws(FieldError) -> Extent {
+            try Extent(from: &input, hasChunks: hasChunks)
+        }
+        return try RemoteManifest(
+            pages: input.array(extent), segments: input.array(extent),
             epochs: input.array { input throws(FieldError) in
                 try (LeaderEpoch(input.zigzag32()), Offset(input.zigzag64()))
             })

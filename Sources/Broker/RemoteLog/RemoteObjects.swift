@@ -33,7 +33,7 @@ package final class RemoteObjects {
     /// Where other histories are, if not where the metadata says.
     package var sources: [RemoteSource]?
     let cache: RemoteCache
-    private var now: Instant
+    private(set) var now: Instant
     /// Safe from eviction, so that each repetition gets further.
     private var pinned: [RemoteItem: RemoteCache.Loaded] = [:]
 
@@ -49,6 +49,11 @@ package final class RemoteObjects {
             throw .pending
         }
     }
+
+    /// Whether `get` needs no new request for it.
+    func has(_ item: RemoteItem) -> Bool { pinned[item] != nil || cache.contains(item, now: now) }
+
+    func add(_ item: RemoteItem, _ loaded: RemoteCache.Loaded) { cache.add(item, loaded) }
 
     /// Turns the misses of `body` into read-ahead, and leaves its errors to the read that needs the data.
     func optionally(_ body: () throws(RemoteError) -> Void) {

@@ -25,19 +25,25 @@ package struct RemoteReader {
 
     // MARK: - By offset
 
-    /// Whole batches from the one that holds `from`. Waits only for the first block.
-    package func batches(from: Offset, maxBytes: Int, minOneBatch: Bool = true, tellsAborted: Bool = false)
-        throws(RemoteError) -> Batches
-    {
+    /// Whole batches from the one that holds `from`. Waits only for the first of them.
+    /// - Parameter stepBytes: what the caller reads at a time, if `maxBytes` is less for once.
+    package func batches(
+        from: Offset, maxBytes: Int, stepBytes: Int = 0, minOneBatch: Bool = true, tellsAborted: Bool = false
+    ) throws(RemoteError) -> Batches {
         var (result, passed) = (Batches(end: from), [RemoteItem]())
-        func add(_ item: RemoteItem, _ block: Extent.Block, _ segment: Extent) throws(RemoteError) -> Bool {
+        let wantedBytes = max(maxBytes, stepBytes, allowance(at: from) / 4)
+        func addNext() throws(RemoteError) -> Bool {
+            guard let (item, segment) = try part(at: result.end, wantedBytes: wantedBytes) else {
+                return false
+            }
             if tellsAborted, segment.hasAborted {
                 objects.readAhead.append(index.item(segment.name, .aborted, segment.index))
             }
-            // A part of a later block would be copied, and its rest again by the next read.
-            guard result.bytes.isEmpty || result.bytes.count + Int(block.range.byteCount) <= maxBytes else {
-                return false
-            }
+            // A part of a later item would be copied, and its rest again by the next read.
+            guard
+                result.bytes.isEmpty
+                    || result.bytes.count + Int(item.range.byteCount) <= maxBytes && objects.has(item)
+            else { return false }
             let bytes = try objects.get(item).bytes
             let (range, end) = select(
                 in: bytes, from: result.end, maxBytes: maxBytes, minOneBatch: minOneBatch)
@@ -48,25 +54,48 @@ package struct RemoteReader {
             }
             result.end = end
             if range.upperBound == bytes.count { passed.append(item) }
-            return range.upperBound == bytes.count
+            return range.upperBound == bytes.count && !range.isEmpty
         }
-        try forEachBlock(from: from) { item, block, segment throws(RemoteError) in
-            try add(item, block, segment) && result.bytes.isEmpty
-        }
+        if try addNext() { objects.optionally { () throws(RemoteError) in while try addNext() {} } }
         if result.bytes.isEmpty { return result }
-        if !passed.isEmpty {
-            objects.optionally { () throws(RemoteError) in try forEachBlock(from: result.end, add) }
-        }
         if tellsAborted { result.aborted = try index.aborted(in: from..<result.end) }
-        for item in passed { objects.cache.passed(item) }
-        let streak = objects.cache.noteRead(
-            of: index.partition, from: from, to: result.end, blocks: passed.count)
-        if !passed.isEmpty {
-            readAhead(
-                from: result.end, blocks: min(Self.readAheadBlocksMax, 1 << min(streak, 8)),
-                tellsAborted: tellsAborted)
-        }
+        // A reader of single batches jumps, and may come back.
+        for item in passed where maxBytes > 1 { objects.cache.passed(item) }
+        objects.cache.noteRead(of: index.partition, from: from, to: result.end, byteCount: result.bytes.count)
+        if !passed.isEmpty { readAhead(from: result.end, tellsAborted: tellsAborted) }
         return result
+    }
+
+    private func allowance(at offset: Offset) -> Int {
+        objects.cache.allowance(of: index.partition, at: offset, now: objects.now)
+    }
+
+    /// The block that holds `offset`, or a part of it if the block is larger than wanted and not in memory.
+    private func part(at offset: Offset, wantedBytes: Int) throws(RemoteError) -> (RemoteItem, Extent)? {
+        var found: (item: RemoteItem, block: Extent.Block, segment: Extent)?
+        try forEachBlock(from: offset) {
+            found = ($0, $1, $2)
+            return false
+        }
+        guard let (whole, block, segment) = found else { return nil }
+        let table = index.item(segment.name, .chunks, segment.chunks)
+        guard segment.chunks.byteCount > 0, !objects.has(whole),
+            block.range.byteCount > wantedBytes || objects.has(table)
+        else { return (whole, segment) }
+        let chunks: ChunkTable
+        do { chunks = try objects.get(table).chunks } catch {
+            guard error.isDataLoss else { throw error }
+            return (whole, segment)
+        }
+        let parts = chunks.parts(of: block, holding: offset).map { part in
+            var item = index.item(segment.name, .batches, part.range)
+            item.seed = part.seed
+            return (item: item, fits: part.isEarly && part.range.byteCount <= wantedBytes)
+        }
+        return (
+            (parts.first { objects.has($0.item) } ?? parts.first(where: \.fits) ?? parts.last)?.item ?? whole,
+            segment
+        )
     }
 
     private func select(in block: [UInt8], from: Offset, maxBytes: Int, minOneBatch: Bool) -> (
@@ -88,10 +117,12 @@ package struct RemoteReader {
         return (first..<position, end)
     }
 
-    private func readAhead(from: Offset, blocks: Int, tellsAborted: Bool) {
-        var left = blocks
+    private func readAhead(from: Offset, tellsAborted: Bool) {
+        var (left, bytesLeft) = (Self.readAheadBlocksMax, allowance(at: from))
         objects.optionally { () throws(RemoteError) in
             try forEachBlock(from: from) { item, block, segment in
+                bytesLeft -= Int(block.range.byteCount)
+                guard bytesLeft >= 0 else { return false }
                 objects.readAhead.append(item)
                 if tellsAborted, segment.hasAborted, block.range.position == 0 {
                     objects.readAhead.append(index.item(segment.name, .aborted, segment.index))

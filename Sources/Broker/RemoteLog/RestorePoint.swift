@@ -6,6 +6,16 @@ package import Vocabulary
 
 /// Everything that a new cluster needs, apart from the partitions' objects.
 package struct RestorePoint: Sendable {
+    /// Why a partial point lacks a partition's last records.
+    package enum Delay: UInt8, Sendable {
+        /// Tiering was turned on for existing records, and their upload has not finished.
+        case firstUpload
+        /// It had no leader, or its upload failed or took too long.
+        case notReady
+        /// Its transactions may include a partition that was not ready.
+        case transactions
+    }
+
     /// The configs whose defaults, if the new cluster's differ, would delete restored records.
     private static let pinnedDefaults: [String] = [
         "cleanup.policy", "retention.bytes", "retention.ms", "delete.retention.ms", "min.compaction.lag.ms",
@@ -24,6 +34,8 @@ package struct RestorePoint: Sendable {
     package var zxid: Int64 = 0
     /// Encoded `ExportPage`s.
     package var znodes: [[UInt8]] = []
+    /// Empty if the point is complete.
+    package var behind: [TopicIDPartition: Delay] = [:]
 
     /// Without logs and znodes.
     package init(_ configs: EffectiveConfigs) {
@@ -62,6 +74,11 @@ package struct RestorePoint: Sendable {
             records.encode(to: &out)
             out.put(zigzag: zxid)
             out.put(znodes) { $0.put(data: $1) }
+            if behind.isEmpty { return }
+            out.put(behind.sorted { $0.key < $1.key }) { out, entry in
+                entry.key.encode(to: &out)
+                out.put(entry.value.rawValue)
+            }
         }
     }
 
@@ -71,6 +88,11 @@ package struct RestorePoint: Sendable {
         defaults = try input.array { input throws(FieldError) in try (input.string(), input.string()) }
         (records, zxid) = try ([MetadataRecord](from: &input), input.zigzag64())
         znodes = try input.array { input throws(FieldError) in try input.data() ?? [] }
+        if input.isAtEnd { return }
+        let delays = try input.array { input throws(FieldError) in
+            try (TopicIDPartition(from: &input), input.choice(Delay.self, "delay"))
+        }
+        behind = Dictionary(delays) { $1 }
     }
 
     package static func decode(_ bytes: [UInt8], key: String) -> Result<RestorePoint, ObjectError> {

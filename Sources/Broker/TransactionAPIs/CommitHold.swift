@@ -45,7 +45,7 @@ package final class CommitHold {
     ) {
         guard timeout === timer, loop.now < deadline else { return loop.post(callback.mail(0)) }
         if shards.reduce(0, { $0 + $1.machine.committingCount }) == held.count
-            + markers.commitsAwaitingUntiered
+            + markers.commitsAwaitingLeaders
             || Canary.splitsTransactions.isChosen
         {
             return loop.post(callback.mail(shards.count))

@@ -101,11 +101,17 @@ final class MarkerSender {
         }
     }
 
-    /// The commits that lack markers only in leaderless partitions which no restore point holds.
-    var commitsAwaitingUntiered: Int {
+    /// The commits that lack markers only in leaderless partitions, which a restore point does not hold, or leaves behind.
+    var commitsAwaitingLeaders: Int {
+        let image = loop.topology.image
+        func isLeftOut(_ id: TopicPartition) -> Bool {
+            !TieringConfig.isEnabled(for: id.topic, in: image)
+                || image.metadataVersion >= .retainedPoints
+                    && image.topicIDs[id.topic].flatMap { image.partition($0, id.partition) }?.leader
+                        == BrokerID.none
+        }
         let markers = awaitingLeader.values.joined().filter {
-            $0.delivery.ending.isCommit && runtime.isCurrent($0.delivery.shard)
-                && !TieringConfig.isEnabled(for: $0.partition.topic, in: loop.topology.image)
+            $0.delivery.ending.isCommit && runtime.isCurrent($0.delivery.shard) && isLeftOut($0.partition)
         }
         return Dictionary(grouping: markers) { ObjectIdentifier($0.delivery) }.values.count {
             $0.count == $0[0].delivery.remaining

@@ -47,6 +47,7 @@ final class TopicConfigs: Sendable {
             config.log.tiering = LogConfig.Tiering(
                 localRetentionMs: settings.localRetentionMs, localRetentionBytes: settings.localRetentionBytes, 
                 uploads: !settings.isRemoteCopyDisabled || settings.cleanupCompact)
+            config.log.tiering?.downloads = settings.downloadsRemoteRecords
         }
         return config
     }

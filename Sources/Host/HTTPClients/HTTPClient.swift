@@ -20,11 +20,19 @@ package final class HTTPClient: Sendable {
     private static let trustMs: Int64 = 300_000
 
     private let makeContext: @Sendable () throws(HTTPError) -> TLSContext
+    private let proxy: @Sendable (HTTPURL.Origin) -> HTTPProxy?
     private let idle: Mutex<[Idle]> = Mutex([])
     private let trust: Mutex<(context: TLSContext, expiry: Instant)?> = Mutex(nil)
 
-    package init(tls makeContext: @escaping @Sendable () throws(HTTPError) -> TLSContext) {
-        self.makeContext = makeContext
+    package convenience init(tls makeContext: @escaping @Sendable () throws(HTTPError) -> TLSContext) {
+        self.init(proxy: { _ in nil }, tls: makeContext)
+    }
+
+    package init(
+        proxy: @escaping @Sendable (HTTPURL.Origin) -> HTTPProxy?,
+        tls makeContext: @escaping @Sendable () throws(HTTPError) -> TLSContext
+    ) {
+        (self.proxy, self.makeContext) = (proxy, makeContext)
     }
 
     /// The request must be idempotent: it is repeated if a kept connection turns out to be closed.
@@ -43,7 +51,8 @@ package final class HTTPClient: Sendable {
     package func closeIdleConnections() { idle.withLock { $0 = [] } }
 
     private func exchange(_ request: HTTPMessage, on stream: SocketStream) throws(HTTPError) -> HTTPResponse {
-        var isSent = try stream.write(request.head())
+        var isSent = try stream.write(
+            request.head(for: request.url.origin.usesTLS ? nil : proxy(request.url.origin)))
         if isSent { isSent = try stream.write(request.body) }
         let response = try HTTPResponse(to: request, from: stream)
         guard isSent || !response.isSuccess else {
@@ -72,22 +81,27 @@ package final class HTTPClient: Sendable {
 
     private func connect(_ origin: HTTPURL.Origin, _ deadline: Deadline) throws(HTTPError) -> SocketStream {
         try deadline.requireTimeLeft()
-        let addresses = try ResolverPool.ask(origin.host).mapError {
-            HTTPError(.unavailable, $0.message(for: origin.host))
+        let proxy = proxy(origin)
+        let peer = proxy?.origin ?? origin
+        let addresses = try ResolverPool.ask(peer.host).mapError {
+            HTTPError(.unavailable, $0.message(for: peer.host))
         }.get()
         var problem = deadline.timeout
         for address in addresses where deadline.remainingMs > 0 {
             do throws(HTTPError) {
                 let stream = try SocketStream(
-                    address: address, port: origin.port, connectMs: Self.connectMs, deadline: deadline)
-                if origin.usesTLS { try stream.startTLS(context(), host: origin.host) }
+                    address: address, port: peer.port, connectMs: Self.connectMs, deadline: deadline)
+                guard origin.usesTLS else { return stream }
+                try proxy?.openTunnel(to: origin, on: stream)
+                try stream.startTLS(context(), host: origin.host)
                 return stream
             } catch {
                 if error.reason != .unavailable { throw error }
                 problem = error
             }
         }
-        throw problem
+        throw proxy == nil
+            ? problem : HTTPError(problem.reason, "through the proxy \(peer.authority): \(problem)")
     }
 
     /// Reloaded periodically, so that a new CA needs no restart.

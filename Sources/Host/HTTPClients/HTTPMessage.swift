@@ -18,9 +18,11 @@ package struct HTTPMessage {
         (self.method, self.url, self.query, self.headers, self.body) = (method, url, query, headers, body)
     }
 
-    func head() throws(HTTPError) -> [UInt8] {
-        var text = "\(method) \(url.path)\(query.isEmpty ? "" : "?")\(Text.query(query)) HTTP/1.1\r\n"
-        text += "host: \(url.origin.authority)\r\nuser-agent: needletail\r\n"
+    /// - Parameter proxy: one that forwards the request itself.
+    func head(for proxy: HTTPProxy?) throws(HTTPError) -> [UInt8] {
+        let target = proxy == nil ? url.path : "http://\(url.origin.authority)\(url.path)"
+        var text = "\(method) \(target)\(query.isEmpty ? "" : "?")\(Text.query(query)) HTTP/1.1\r\n"
+        text += "host: \(url.origin.authority)\r\nuser-agent: needletail\r\n\(proxy?.authorization ?? "")"
         if method != "GET" { text += "content-length: \(body.count)\r\n" }
         for (name, value) in headers {
             guard value.utf8.allSatisfy({ $0 >= 0x20 }) else {

@@ -45,6 +45,9 @@ package struct HTTPResponse {
         if let window { body = Array(body[window.clamped(to: body.indices)]) }
     }
 
+    /// The response to CONNECT, after which the tunnel begins.
+    init(headFrom stream: SocketStream) throws(HTTPError) { try readHead(stream) }
+
     private mutating func readHead(_ stream: SocketStream) throws(HTTPError) {
         let words = try stream.readLine().split(separator: " ", maxSplits: 2)
         guard words.count >= 2, words[0].hasPrefix("HTTP/1."), let code = Int(words[1]) else {

@@ -37,6 +37,11 @@ package struct HTTPURL: Sendable {
         origin = Origin(usesTLS: usesTLS, host: host.lowercased(), port: port)
     }
 
+    /// The same URL at a subdomain of its host.
+    package func prefixingHost(with label: String) -> HTTPURL {
+        HTTPURL(host: "\(label).\(origin.host)", port: origin.port, usesTLS: origin.usesTLS, path: path)
+    }
+
     /// - Parameter suffix: starts with a slash.
     package func appending(_ suffix: String) -> HTTPURL {
         var url = self

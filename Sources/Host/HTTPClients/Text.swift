@@ -27,9 +27,24 @@ package enum Text {
             separator: "&")
     }
 
-    private static func percentEncoded(_ text: String) -> String {
+    /// A path in SigV4's canonical encoding.
+    package static func path(_ text: String) -> String { percentEncoded(text, except: "-_.~/") }
+
+    static func percentDecoded(_ text: Substring) -> [UInt8] {
+        var (bytes, rest) = ([UInt8](), Array(text.utf8)[...])
+        while let byte = rest.popFirst() {
+            let escaped =
+                byte == UInt8(ascii: "%") && rest.count >= 2
+                ? UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) : nil
+            bytes.append(escaped ?? byte)
+            if escaped != nil { rest.removeFirst(2) }
+        }
+        return bytes
+    }
+
+    private static func percentEncoded(_ text: String, except plain: String = "-_.~") -> String {
         text.utf8.map { byte -> String in
-            isAlphanumeric(byte) || "-_.~".utf8.contains(byte)
+            isAlphanumeric(byte) || plain.utf8.contains(byte)
                 ? String(UnicodeScalar(byte)) : "%" + hex([byte]).uppercased()
         }.joined()
     }

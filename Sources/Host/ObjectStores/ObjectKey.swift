@@ -4,8 +4,11 @@ import Vocabulary
 
 /// A valid key needs no escaping in a URL or in XML, and cannot leave its prefix.
 enum ObjectKey {
-    static func isValid(_ key: some StringProtocol) -> Bool {
-        key.utf8.count <= 1024 && Text.isWord(key, punctuation: "-_./")
+    /// A storage URL's prefix may have these too.
+    static let prefixPunctuation: String = "=+,@:!*'()~$&"
+
+    static func isValid(_ key: some StringProtocol, allowing more: String = "") -> Bool {
+        key.utf8.count <= 1024 && Text.isWord(key, punctuation: "-_./" + more)
             && key.split(separator: "/", omittingEmptySubsequences: false).allSatisfy {
                 $0 != "" && $0 != "." && $0 != ".."
             }

@@ -5,8 +5,8 @@ import TLS
 // The HTTP client with the errors and remedies of an object store.
 
 extension HTTPClient {
-    convenience init(authoritiesPath: String?) {
-        self.init { () throws(HTTPError) in
+    convenience init(authoritiesPath: String?, proxies: ProxySettings = ProxySettings()) {
+        self.init(proxy: { proxies.proxy(for: $0) }) { () throws(HTTPError) in
             var settings = TLSSettings()
             settings.trustStore = authoritiesPath.map { .file($0) }
             do throws(TLSError) { return try TLSContext(settings, role: .client) } catch {

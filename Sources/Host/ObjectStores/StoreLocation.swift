@@ -25,10 +25,10 @@ enum StoreLocation: Equatable, Sendable {
                 "the storage URL has an invalid bucket name; a host and port belong in remote.storage.s3.endpoint"
             )
         }
-        guard parts.allSatisfy({ ObjectKey.isValid($0) }) else {
+        guard parts.allSatisfy({ ObjectKey.isValid($0, allowing: ObjectKey.prefixPunctuation) }) else {
             throw ObjectError(
                 .refused,
-                "the storage URL has an invalid prefix; use ASCII letters, digits and -_./ without '.' or '..'"
+                "the storage URL has an invalid prefix; use ASCII letters, digits and -_./\(ObjectKey.prefixPunctuation) without '.' or '..'"
             )
         }
         self = .bucket(String(bucket), prefix: parts.dropFirst().map { "\($0)/" }.joined())

@@ -5,7 +5,9 @@ package import Ports
 /// Checks that a store allows every operation that the broker needs.
 package enum StoreProbe {
     /// Blocks.
-    package static func run(_ settings: StoreSettings) throws(ObjectError) {
+    /// - Returns: warnings about the bucket's settings.
+    @discardableResult
+    package static func run(_ settings: StoreSettings) throws(ObjectError) -> [String] {
         let store = PooledObjectStore(settings)
         defer { store.stop() }
         let prefix = "probe/\(Text.hex(Entropy.system.bytes(16)))/"
@@ -23,5 +25,10 @@ package enum StoreProbe {
         let deletion = Result { () throws(ObjectError) in try store.run(ObjectRequest(.delete([key]))) }
         try reading.get()
         _ = try deletion.get()
+        guard case .bucket(let name, let root) = settings.location else { return [] }
+        let client = try S3Client(settings.s3.get(), timeoutMs: settings.timeoutMs)
+        return BucketRules(
+            client: client, bucket: name, root: root, deadline: Deadline(timeoutMs: settings.timeoutMs)
+        ).warnings()
     }
 }

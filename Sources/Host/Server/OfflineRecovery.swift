@@ -1,9 +1,12 @@
 import Glibc
 import Host
 package import Loops
+import Metadata
+import ObjectStores
 import Platform
 import Ports
 package import Quorum
+package import RemoteLog
 import Synchronization
 import Vocabulary
 
@@ -15,8 +18,12 @@ package struct OfflineRecovery {
     /// Old voters that accept connections. They are too few to form a quorum without this broker.
     package let reachableVoters: [QuorumVoter]
 
-    /// Reads the metadata log and probes the old voters. Changes no data.
-    package init(_ settings: BrokerSettings, survivors: [Int32] = []) throws(StartError) {
+    package let catchUp: BucketCatchUp
+
+    /// Reads the metadata log and the bucket, and probes the old voters. Changes no data.
+    package init(_ settings: BrokerSettings, survivors: [Int32] = [], ignoresBucket: Bool = false)
+        throws(StartError)
+    {
         var settings = settings
         do throws(SettingsProblems) {
             settings = try settings.resolvingMetadataDirectory()
@@ -34,6 +41,25 @@ package struct OfflineRecovery {
             config: config, disk: disk, survivors: survivors.map { BrokerID($0) },
             now: SystemClock.timestamp())
         reachableVoters = try Self.requireLostMajority(recovery.plan)
+        catchUp = try Self.catchUp(recovery.image, with: ignoresBucket ? nil : settings.objectStore)
+    }
+
+    private static func catchUp(_ image: ClusterImage, with settings: StoreSettings?) throws(StartError)
+        -> BucketCatchUp
+    {
+        guard let settings, image.metadataVersion >= .tieredStorage else { return BucketCatchUp() }
+        let store = PooledObjectStore(settings)
+        defer { store.stop() }
+        do {
+            return try BucketCatchUp(image) { operation throws(ObjectError) in
+                try store.run(ObjectRequest(operation))
+            }
+        } catch {
+            throw StartError(
+                "Cannot read the newest restore point (\(error)). Without it, the remote records of tiered topics may become unreadable. "
+                    + "Give this command the broker's access to the bucket, or add --ignore-bucket if that is lost."
+            )
+        }
     }
 
     package var plan: QuorumRecovery.Plan { recovery.plan }
@@ -42,7 +68,7 @@ package struct OfflineRecovery {
     package func apply() throws(StartError) {
         _ = try Self.requireLostMajority(plan)
         var generator = SystemRandomNumberGenerator()
-        try recovery.apply(using: &generator)
+        try recovery.apply(adding: catchUp.records, using: &generator)
     }
 
     private static func lock(_ path: String) throws(StartError) -> PosixDisk {

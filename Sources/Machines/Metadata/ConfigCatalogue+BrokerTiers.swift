@@ -8,6 +8,10 @@ extension ConfigCatalogue {
             .init(.string, "remote.storage.s3.endpoint", nil, "The http:// or https:// address of an S3 server other than AWS. Needletail only."),
             .init(.string, "remote.storage.s3.region", nil, "The bucket's region. Default: from the AWS environment, or us-east-1. Needletail only."),
             .init(.string, "remote.storage.s3.ca.location", nil, "A PEM file with the authorities to trust for the S3 server. Needletail only."),
+            .init(.string, "remote.storage.s3.addressing.style", nil, "path, or virtual to put the bucket in the host name. Default: from the AWS profile, or virtual only for AWS. Needletail only."),
+            .init(.password, "remote.storage.s3.proxy", nil, "An HTTP proxy as http://user:password@host:port, or environment to use HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Needletail only."),
+            .init(.string, "remote.storage.s3.encryption", nil, "Server-side encryption to request for each object: AES256, aws:kms or aws:kms:dsse. Needletail only."),
+            .init(.string, "remote.storage.s3.kms.key.id", nil, "The KMS key for server-side encryption. Default: the account's key for S3. Needletail only."),
             .init(.long, "remote.storage.request.timeout.ms", "30000", .atLeast(1), "How long a request to the object store may make no progress. Needletail only."),
             .init(.long, "remote.log.manager.task.interval.ms", "30000", .atLeast(1), "Interval between checks for segments to upload or expire."),
         ])
@@ -15,6 +19,8 @@ extension ConfigCatalogue {
             .init(.long, "remote.storage.upload.interval.ms", "300000", .atLeast(100), "The age up to which records may be missing from the newest restore point. Needletail only."),
             .init(.long, "remote.storage.cache.bytes", "67108864", .atLeast(1 << 20), "Memory for data read from the object store. Needletail only."),
             .init(.long, "remote.storage.restore.lease.ms", "21600000", .atLeast(1000), "How long after a restored cluster stops its original keeps the objects that it uses. Needletail only."),
+            .init(.long, "remote.storage.restore.retention.ms", "0", .atLeast(0), "How far back a restore can go. Deleted records stay in the bucket that much longer. Needletail only."),
+            .init(.boolean, TieringConfig.skipsUploaded, "false", "A new replica of a topic with a local retention copies only the records that are not uploaded."),
             .init(.long, "log.local.retention.ms", "-2", .atLeast(-2), "Default for a topic's local.retention.ms."),
             .init(.long, "log.local.retention.bytes", "-2", .atLeast(-2), "Default for a topic's local.retention.bytes."),
             .init(.int, "remote.fetch.max.wait.ms", "500", .atLeast(1), "The least time that a fetch without other records waits for remote data."),
@@ -29,9 +35,6 @@ extension ConfigCatalogue {
                 .init(
                     .long, "log.remote.copy.lag.bytes", "-1", .atLeast(-1),
                     "Default for a topic's remote.copy.lag.bytes."),
-                .init(
-                    .boolean, "follower.fetch.last.tiered.offset.enable", "false",
-                    "Start an empty follower after the last offset in remote storage."),
             ], reach: .clusterWide)
     }
 

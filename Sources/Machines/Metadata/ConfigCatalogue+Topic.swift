@@ -178,6 +178,9 @@ extension ConfigCatalogue {
         addTopic(
             "remote.log.delete.on.disable", .boolean, "false", .any,
             does: "Delete remote data when tiered storage is disabled.")
+        add(
+            TieringConfig.download, .boolean, nil, .any, reach: .clusterWide,
+            does: "Every replica downloads and keeps the records that only the bucket has. Needletail only.")
         addTopic(
             "remote.copy.lag.ms", .long, "0", .atLeast(-1), .medium, .later,
             from: [.init("log.remote.copy.lag.ms")],

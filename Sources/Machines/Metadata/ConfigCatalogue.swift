@@ -58,7 +58,7 @@ package struct ConfigCatalogue: Sendable {
     }
 
     /// Described only for the topics that set them.
-    package static let unlistedTopicNames: [String] = MirrorConfig.names + [ShareConfig.retentionMax, TopicSettings.internalSegmentBytes] + SchemaConfig.topicNames
+    package static let unlistedTopicNames: [String] = MirrorConfig.names + [ShareConfig.retentionMax, TopicSettings.internalSegmentBytes, TieringConfig.download] + SchemaConfig.topicNames
 
     private init(_ kind: String, _ fill: (inout ConfigCatalogue) -> Void) {
         self.kind = kind

@@ -60,6 +60,7 @@ extension Controller {
             }
         }
         if values[TopicSettings.internalSegmentBytes] != nil { try image.require(.streamsGroups) }
+        if values[TieringConfig.download] != nil { try image.require(.retainedPoints) }
         let lags = ["min.compaction.lag.ms", "max.compaction.lag.ms"]
         if lags.allSatisfy({ values[$0] == nil }) { return }
         let configs = self.configs

@@ -40,7 +40,8 @@ package struct MajorityLoss {
     }
 
     /// The metadata to continue with. Keeping the old voters out needs `MetadataVersion.verifiedStorage`.
-    package func image(historyID: UUID128) -> ClusterImage {
+    /// - Parameter newer: what the bucket knows beyond this copy of the metadata.
+    package func image(historyID: UUID128, adding newer: [MetadataRecord] = []) -> ClusterImage {
         var result = image
         // Two brokers that are both recovered by mistake must not write different records under one leader epoch.
         let spread = Int32(historyID.low % Self.leaderEpochSpread)
@@ -50,7 +51,7 @@ package struct MajorityLoss {
             if state.uncleanEpoch == state.leaderEpoch { change.uncleanEpoch = change.leaderEpoch }
             result.apply(.partitionChanged(key, change))
         }
-        for record in image.history.map({ image.remote.records(leaving: $0.id) }) ?? [] {
+        for record in (image.history.map({ image.remote.records(leaving: $0.id) }) ?? []) + newer {
             result.apply(record)
         }
         let version = max(image.metadataVersion, .verifiedStorage)

@@ -26,8 +26,10 @@ package enum MetadataVersion: Int16, Comparable, Sendable {
     case schemaRegistry = 10
     /// Streams groups, and the forwarding of ListClients.
     case streamsGroups = 11
+    /// Retained and partial restore points, chunk tables in remote segments, and `remote.storage.download`.
+    case retainedPoints = 12
 
-    package static let latest: MetadataVersion = .streamsGroups
+    package static let latest: MetadataVersion = .retainedPoints
     package static let feature: String = "metadata.version"
 
     /// Brokers forward ListClients.

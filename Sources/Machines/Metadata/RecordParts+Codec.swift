@@ -1,15 +1,15 @@
-import Vocabulary
+package import Vocabulary
 
 // The structs inside records, version 0; some are inside commands and outcomes too. The rules of growth stand in
 // `MetadataRecord+Codec.swift`.
 
 extension TopicIDPartition {
-    func encode(to out: inout FieldWriter) {
+    package func encode(to out: inout FieldWriter) {
         out.put(topic)
         out.put(partition)
     }
 
-    init(from input: inout FieldReader) throws(FieldError) {
+    package init(from input: inout FieldReader) throws(FieldError) {
         self.init(topic: try input.uuid(), partition: try input.integer(Int32.self))
     }
 }

@@ -13,6 +13,7 @@ package struct TopicSettings: Sendable, Equatable {
     package var localRetentionMs: Int64 = -2
     package var localRetentionBytes: Int64 = -2
     package var isRemoteCopyDisabled = false
+    package var downloadsRemoteRecords = false
     package var fileDeleteDelayMs: Int64 = 60_000
     package var deleteRetentionMs: Int64 = 86_400_000
     package var segmentBytes: Int64 = 1 << 30
@@ -98,6 +99,7 @@ package struct TopicSettings: Sendable, Equatable {
     private static let switches: [String: Switch] = [
         "preallocate": \.preallocate, "write.caching": \.writeCaching,
         "unclean.leader.election.enable": \.allowsUncleanElection, "remote.log.copy.disable": \.isRemoteCopyDisabled,
+        TieringConfig.download: \.downloadsRemoteRecords,
     ]
 }
 

@@ -13,6 +13,12 @@ enum TieringFinding {
             "The partition takes no writes until the store works and has the object. To give up the topic's remote records, turn its tiering off and then on again.",
         "undeleted_objects":
             "Deleted records stay in the bucket until then. If the store refuses, allow DeleteObject and DeleteObjects.",
+        "incomplete_download":
+            "Remove the cause, or delete the topic's config remote.storage.download. Its records stay readable from the bucket.",
+        "missing_original":
+            "Copy the objects whose keys begin with that history id to this cluster's remote.storage.url.",
+        "partial_restore_point":
+            "Wait for their uploads, or give them leaders. Until then the last complete point stays, and so do the objects of deleted records.",
         "unfinished_restore": "If 'needletail cluster restore' was interrupted, run it again.",
     ]
 

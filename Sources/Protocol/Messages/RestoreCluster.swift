@@ -3,11 +3,11 @@
 package import Vocabulary
 package import Wire
 
-/// The request of RestoreCluster (API 9005), version 0, flexible from 0.
+/// The request of RestoreCluster (API 9005), versions 0 to 1, flexible from 0.
 package struct RestoreClusterRequest: RequestMessage {
     package typealias Response = RestoreClusterResponse
     package static var apiKey: Int16 { 9005 }
-    package static var validVersions: ClosedRange<Int16> { 0...0 }
+    package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
     package var url: String = ""
@@ -16,6 +16,7 @@ package struct RestoreClusterRequest: RequestMessage {
     package var originalIsGone: Bool = false
     package var force: Bool = false
     package var resetsBucket: Bool = false
+    package var timestamp: Int64 = -1  // 1+
 
     package init() {}
 
@@ -27,13 +28,20 @@ package struct RestoreClusterRequest: RequestMessage {
         self.originalIsGone = try readBool(frame, &at, "RestoreClusterRequest.originalIsGone")
         self.force = try readBool(frame, &at, "RestoreClusterRequest.force")
         self.resetsBucket = try readBool(frame, &at, "RestoreClusterRequest.resetsBucket")
+        if version >= 1 {
+            self.timestamp = try readInt64(frame, &at, "RestoreClusterRequest.timestamp")
+        }
         try skipTags(frame, &at, "RestoreClusterRequest")
     }
 
     @_optimize(none)
     package func size(version: Int16) -> Int {
+        assert(version >= 1 || self.timestamp == -1, "RestoreClusterRequest.timestamp would be lost")
         var size: Int = 21
         size += stringSize(self.url, flexible: true)
+        if version >= 1 {
+            size += 8
+        }
         return size
     }
 
@@ -45,13 +53,16 @@ package struct RestoreClusterRequest: RequestMessage {
         writeBool(self.originalIsGone, out, &at)
         writeBool(self.force, out, &at)
         writeBool(self.resetsBucket, out, &at)
+        if version >= 1 {
+            writeInt64(self.timestamp, out, &at)
+        }
         writeUVarint(0, out, &at)
     }
 }
 
-/// The response of RestoreCluster (API 9005), version 0, flexible from 0.
+/// The response of RestoreCluster (API 9005), versions 0 to 1, flexible from 0.
 package struct RestoreClusterResponse: ResponseMessage {
-    package static var validVersions: ClosedRange<Int16> { 0...0 }
+    package static var validVersions: ClosedRange<Int16> { 0...1 }
     package static var flexibleFrom: Int16 { 0 }
 
     package var throttleTimeMs: Int32 = 0
@@ -73,11 +84,13 @@ package struct RestoreClusterResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "RestoreClusterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "RestoreClusterResponse.errorCode")
-        self.errorMessage = try readNullableString(frame, &at, flexible: true, "RestoreClusterResponse.errorMessage")
+        self.errorMessage = try readNullableString(
+            frame, &at, flexible: true, "RestoreClusterResponse.errorMessage")
         self.clusterId = try readString(frame, &at, flexible: true, "RestoreClusterResponse.clusterId")
         self.history = try readUUID(frame, &at, "RestoreClusterResponse.history")
         self.timestamp = try readInt64(frame, &at, "RestoreClusterResponse.timestamp")
-        self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "RestoreClusterResponse.topics")
+        self.topics = try readArray(
+            frame, &at, version: version, flexible: true, elementSizeMin: 19, "RestoreClusterResponse.topics")
         self.users = try readInt32(frame, &at, "RestoreClusterResponse.users")
         self.acls = try readInt32(frame, &at, "RestoreClusterResponse.acls")
         self.quotas = try readInt32(frame, &at, "RestoreClusterResponse.quotas")
@@ -131,7 +144,8 @@ package struct RestoreClusterResponse: ResponseMessage {
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "RestoreClusterResponse.topics.name")
             self.partitions = try readInt32(frame, &at, "RestoreClusterResponse.topics.partitions")
-            self.replicationFactor = try readInt32(frame, &at, "RestoreClusterResponse.topics.replicationFactor")
+            self.replicationFactor = try readInt32(
+                frame, &at, "RestoreClusterResponse.topics.replicationFactor")
             self.remoteBytes = try readInt64(frame, &at, "RestoreClusterResponse.topics.remoteBytes")
             self.hasRecords = try readBool(frame, &at, "RestoreClusterResponse.topics.hasRecords")
             try skipTags(frame, &at, "RestoreClusterResponse.topics")

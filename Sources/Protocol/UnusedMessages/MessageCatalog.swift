@@ -106,6 +106,8 @@ package enum MessageCatalog {
         SchemaRegistryRequest.self,
         ReadSchemaLogRequest.self,
         ListClientsRequest.self,
+        DescribeRestorePointsRequest.self,
+        ReadRestorePointRequest.self,
     ]
 
     package static let responses: [any VersionedMessage.Type] = [
@@ -209,6 +211,8 @@ package enum MessageCatalog {
         SchemaRegistryResponse.self,
         ReadSchemaLogResponse.self,
         ListClientsResponse.self,
+        DescribeRestorePointsResponse.self,
+        ReadRestorePointResponse.self,
     ]
 
     package static let records: [any VersionedMessage.Type] = [

@@ -1,4 +1,5 @@
 import Ports
+import Records
 import RemoteLog
 
 /// The objects of a bucket, which several clusters can share.
@@ -19,8 +20,31 @@ final class SimulatedBucket {
 
     func timelySegments(in directory: String) -> [(key: String, bytes: Int64)] {
         keys { $0.hasSuffix(".log") && !lateKeys.contains($0) && Self.directory(of: $0) == directory }.map {
-            ($0, Int64(objects[$0]!.count))
+            ($0, Int64(Self.batches(in: objects[$0]!).reduce(0) { $0 + $1.sizeInBytes }))
         }
+    }
+
+    /// Without the chunk table that may follow them.
+    static func batches(in segment: [UInt8]) -> [BatchHeader] {
+        var (headers, position) = ([BatchHeader](), 0)
+        while let header = try? BatchHeader(segment.span.bytes, at: position),
+            batchChecksumHolds(segment.span.bytes.extracting(position..<segment.count), header: header)
+        {
+            headers.append(header)
+            position += header.sizeInBytes
+        }
+        return headers
+    }
+
+    subscript(key: String) -> [UInt8]? { objects[key] }
+
+    func isLate(_ key: String) -> Bool { lateKeys.contains(key) }
+
+    /// Copies the objects of one bucket to another, and deletes the first.
+    func move(from old: String, to new: String) {
+        func moved(_ key: String) -> String { key.hasPrefix(old) ? new + key.dropFirst(old.utf8.count) : key }
+        objects = Dictionary(objects.map { (moved($0), $1) }) { $1 }
+        lateKeys = Set(lateKeys.map(moved))
     }
 
     func contains(_ key: String) -> Bool { objects[key] != nil }

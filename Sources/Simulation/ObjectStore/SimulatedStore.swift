@@ -10,6 +10,8 @@ final class SimulatedStore {
     /// See `UploadCounter.add`.
     var logVersion: (_ directory: String, _ broker: Int) -> [Int]? = { _, _ in nil }
     var willWritePoint: (_ bytes: [UInt8]) throws(Violation) -> Void = { _ in }
+    /// False while another cluster, or the operator, may delete objects.
+    var checksPoints: Bool = true
     private let world: World
     private var chance: SeededGenerator
     /// Without a broker, the fault affects all of them.
@@ -44,6 +46,7 @@ final class SimulatedStore {
             }
         }
         switch fault {
+        case .stuckPartitions where Self.isStuck(request): fail(afterMicroseconds: delay(upToMs: latencyMs))
         case .outage: fail(afterMicroseconds: delay(upToMs: latencyMs))
         case .throttle where chance.once(in: 3): fail(afterMicroseconds: delay(upToMs: 200))
         case .hang:
@@ -60,12 +63,20 @@ final class SimulatedStore {
         }
     }
 
+    private static func isStuck(_ request: ObjectRequest) -> Bool {
+        guard case .put(let key, _) = request.operation, key.split(separator: "/").contains("topics") else {
+            return false
+        }
+        return SimulatedBucket.directory(of: key).utf8.reduce(0) { $0 + Int($1) } % 3 == 0
+    }
+
     private func delay(upToMs limit: Int64) -> Int64 { Int64.random(in: 100...limit * 1000, using: &chance) }
 
     private func currentFault(of broker: Int) -> StoreOptions.Fault? {
         if world.now >= episode.end {
             let fault = episode.fault == nil ? options.faults.randomElement(using: &chance) : nil
-            let ms = Int64.random(in: 50...(fault == nil ? 3000 : 1500), using: &chance)
+            let ms = Int64.random(
+                in: 50...(fault == nil ? 3000 : fault == .stuckPartitions ? 8000 : 1500), using: &chance)
             episode = (fault, chance.once(in: 3) ? broker : nil, world.now.adding(milliseconds: ms))
             if let fault {
                 world.note(
@@ -101,6 +112,7 @@ final class SimulatedStore {
                 key.split(separator: "/").contains("restore")
             {
                 try willWritePoint(bytes)
+                if checksPoints { try KeptPoints(bucket, at: options.url).check(beside: key) }
             }
             return try bucket.apply(
                 request.operation, under: (request.url ?? options.url) + "/", pageKeys: options.pageKeys)

@@ -11,17 +11,24 @@ struct StoreOptions: Sendable {
         /// Half of the partitions' objects are unreadable until the fault ends.
         case missingObjects, corruptObjects
         case refusedDeletes
+        /// The objects of one in three partitions cannot be written, for seconds.
+        case stuckPartitions
     }
 
     var isEnabled: Bool = false
     var url: String = "s3://bucket/original"
     var faults: [Fault] = []
     var latencyMs: Int64 = 5
+    var pointRetentionMs: Int64 = 0
+    /// `follower.fetch.last.tiered.offset.enable`
+    var skipsUploaded: Bool = false
     private var uploadIntervalMs: Int64 = 1000
     private(set) var pageKeys: Int = 5
     private(set) var sizes: RemoteSizes = RemoteSizes()
 
-    init() { (sizes.blockBytes, sizes.segmentBytes, sizes.pageSegments) = (400, 1200, 3) }
+    init() {
+        (sizes.blockBytes, sizes.segmentBytes, sizes.pageSegments, sizes.chunkBytes) = (400, 1200, 3, 100)
+    }
 
     static func drawn(from chance: inout SeededGenerator) -> StoreOptions {
         var options = StoreOptions()
@@ -31,6 +38,7 @@ struct StoreOptions: Sendable {
         (options.sizes.blockBytes, options.sizes.segmentBytes) = chance.pick(
             (100, 500), (400, 1200), (1000, 8000))
         options.sizes.pageSegments = chance.pick(2, 4, 16)
+        (options.pointRetentionMs, options.skipsUploaded) = (chance.pick(0, 3000, 12_000), chance.once(in: 3))
         return options
     }
 
@@ -41,6 +49,8 @@ struct StoreOptions: Sendable {
             "remote.storage.url": url,
             "remote.storage.cache.bytes": "\(1 << 20)",
             "remote.storage.upload.interval.ms": "\(uploadIntervalMs)",
+            "remote.storage.restore.retention.ms": "\(pointRetentionMs)",
+            "follower.fetch.last.tiered.offset.enable": "\(skipsUploaded)",
             "remote.log.manager.task.interval.ms": "200",
             "log.retention.check.interval.ms": "300",
             // The backups of the internal topics then follow their compactions.

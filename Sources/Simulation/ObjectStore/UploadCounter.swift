@@ -20,8 +20,7 @@ struct UploadCounter {
     mutating func add(_ segment: [UInt8], in directory: String, version: [Int]?) throws(Violation) {
         count += 1
         guard let version else { return }
-        var position = 0
-        while let header = try? BatchHeader(segment.span.bytes, at: position) {
+        for header in SimulatedBucket.batches(in: segment) {
             let key = Key(version: version, directory: directory, baseOffset: header.baseOffset)
             counts[key, default: 0] += 1
             if counts[key]! > Self.limit {
@@ -29,7 +28,6 @@ struct UploadCounter {
                     "a batch is uploaded a bounded number of times",
                     "offset \(header.baseOffset) of \(directory) was uploaded \(Self.limit + 1) times")
             }
-            position += header.sizeInBytes
         }
     }
 }

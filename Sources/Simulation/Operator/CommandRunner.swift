@@ -10,13 +10,16 @@ import Vocabulary
 final class CommandRunner {
     private unowned let cluster: Cluster
     private let options: TopicOptions
+    private let backups: BackupCommands
     private var cordoned: Set<Int32> = []
     private var hasResetBucket: Bool = false
 
     private var world: World { cluster.world }
     private var logs: [RecordLedger] { cluster.topics?.logs ?? [] }
 
-    init(_ options: TopicOptions, cluster: Cluster) { (self.options, self.cluster) = (options, cluster) }
+    init(_ options: TopicOptions, cluster: Cluster) {
+        (self.options, self.cluster, backups) = (options, cluster, BackupCommands(cluster: cluster))
+    }
 
     /// Runs the cluster for at least that long.
     func run(forMs duration: Int64) {
@@ -41,6 +44,7 @@ final class CommandRunner {
             cluster.require("a lost bucket can be reset") { resetBucket() ? nil : cluster.standing }
         }
         cluster.require("a broker can be uncordoned") { uncordon() ? nil : cluster.standing }
+        backups.finish()
     }
 
     /// - Returns: false if the command does not apply.
@@ -49,6 +53,9 @@ final class CommandRunner {
         case .drain, .rebalance: return move(isDrain: command == .drain)
         case .status: checkStatus()
         case .recreate: return recreate()
+        case .restoreTopic: return backups.restoreTopic()
+        case .verifyPoint: return backups.verifyPoint()
+        case .disableTiering: return backups.disableTiering()
         case .resetBucket:
             guard let store = cluster.store else { return false }
             if !store.bucket.isLost {
@@ -173,7 +180,9 @@ final class CommandRunner {
         (hasResetBucket, lostMarker) = (true, cluster.restoreSchedule.marker)
         bucket.remove { _ in true }
         bucket.isLost = true
-        for log in logs where log.spec.evictsRecords { log.loss.givenUpEnd = .max }
+        cluster.store?.checksPoints = false
+        backups.bucketWasLost()
+        for log in logs { cluster.willGiveUpRecords(of: log) }
     }
 
     private func resetBucket() -> Bool {

@@ -1,7 +1,9 @@
 import HashTreeCollections
 import Loops
 import Metadata
+import Ports
 import Quorum
+import RemoteLog
 import SimulatedDisk
 import Vocabulary
 
@@ -57,7 +59,15 @@ struct MajorityLoss {
             if Set(recovery.plan.lostVoters.map(\.id)) != Set(lost.map(\.id)) {
                 world.fail("the recovery plan names the lost voters", "it has \(recovery.plan.lostVoters)")
             }
-            try recovery.apply(using: &world.faults)
+            var catchUp = BucketCatchUp()
+            if let store = cluster.store {
+                catchUp = try BucketCatchUp(recovery.image) { operation throws(ObjectError) in
+                    let result = try? store.bucket.apply(
+                        operation, under: store.options.url + "/", pageKeys: store.options.pageKeys)
+                    return try (result ?? .success(ObjectResponse())).get()
+                }
+            }
+            try recovery.apply(adding: catchUp.records, using: &world.faults)
         } catch { world.fail("a survivor can be recovered", "\(error)") }
         cluster.beginNewHistory()
     }

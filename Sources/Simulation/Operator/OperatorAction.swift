@@ -6,7 +6,11 @@ package enum OperatorAction: String, CaseIterable, Sendable {
     case recreate
     /// The bucket is lost, and the operator gives up what only it held.
     case resetBucket
+    /// `topic restore --as`, `cluster restore --verify` and `topic disable-tiering`.
+    case restoreTopic, verifyPoint, disableTiering
 
     /// `CommandRunner` performs it, in several requests. `TopicOperator` performs the others.
-    var isCommand: Bool { [.drain, .rebalance, .status, .recreate, .resetBucket].contains(self) }
+    var isCommand: Bool {
+        ![.reassign, .moveLog, .elect, .trim, .grow, .alterConfig, .switchTiering].contains(self)
+    }
 }

@@ -58,7 +58,12 @@ final class BackupPhases {
         cluster.run(forMs: fault == .throttle ? 8000 : 3000)
         topics.requireProgress()
         topics.readUnuploaded()
-        if fault != .throttle {
+        if fault == .stuckPartitions {
+            let before = cluster.restoreSchedule.newest?.time
+            cluster.require("one partition does not stop the restore points", withinMs: 30_000) {
+                cluster.restoreSchedule.newest?.time != before ? nil : "\(cluster.restoreSchedule)"
+            }
+        } else if fault != .throttle {
             cluster.require("a clean status means a healthy cluster", withinMs: 20_000, everyMs: 1000) {
                 CommandRunner.status(of: cluster) == [] ? "the store has the fault \(fault)" : nil
             }
@@ -71,6 +76,7 @@ final class BackupPhases {
         topics.resume(isSteady: true)
         cluster.run(forMs: 500)
         cluster.awaitRestorePoint()
+        let earlier = options.restoresEarlierPoint ? cluster.restoreSchedule.completeTime?.milliseconds : nil
         topics.resume()
         steps.background.begin()
         steps.wait(upToMs: steps.simulation.faultyMs / 2)
@@ -80,7 +86,7 @@ final class BackupPhases {
         let restored = RestoredCluster(
             from: steps, at: url, brokers: options.restoredBrokers, beside: cluster)
         defer { restored.report(to: steps.world) }
-        let pointMs = restored.restore(hasFaults: true)
+        let pointMs = restored.restore(hasFaults: true, at: earlier)
         // Each has its lease before the original can move on.
         let trial = options.hasTrial ? startTrial(beside: restored.cluster) : nil
         if options.restore == .drill, restored.isRunning {
@@ -88,6 +94,11 @@ final class BackupPhases {
         }
         guard let logs = restored.check(against: topics, pointMs: pointMs) else { return }
         destroyOriginal()
+        if options.movesOriginal, trial == nil, url != store.options.url, restored.isRunning {
+            restored.cluster.run(forMs: 10_000) { !store.hasLateRequests }
+            store.bucket.move(from: store.options.url + "/", to: url + "/")
+            coverage.count(.movedObjects)
+        }
         restored.use(logs)
         restored.cluster.run(forMs: 10_000) { !store.hasLateRequests }
         if let trial, restored.isRunning { return end(trial, beside: restored) }

@@ -1,8 +1,10 @@
 import CommitLog
+import HashTreeCollections
 import Loops
 import Messages
 import Metadata
 import Partitions
+import RemoteLog
 import Vocabulary
 
 /// Views of the newest metadata of any running broker.
@@ -26,9 +28,9 @@ extension Cluster {
     /// Runs until a restore point that began after this call is complete.
     func awaitRestorePoint() {
         for _ in 0..<(restoreSchedule.phase == nil ? 1 : 2) {
-            let previous = restoreSchedule.newest?.time
+            let previous = restoreSchedule.completeTime
             require("restore points complete") {
-                restoreSchedule.newest?.time != previous ? nil : "\(restoreSchedule); \(standing)"
+                restoreSchedule.completeTime != previous ? nil : "\(restoreSchedule); \(standing)"
             }
         }
     }
@@ -42,6 +44,28 @@ extension Cluster {
             let response = client.call(request, version: 0)
             return response?.errorCode == 0 ? nil : response?.errorMessage ?? standing
         }
+    }
+
+    /// A restore point of the history, with the partitions that it leaves behind.
+    func storedPoint(_ name: String, of history: UUID128, at url: String) -> (
+        timeMs: Int64, behind: [TopicPartition: RestorePoint.Delay]
+    )? {
+        guard let bytes = store?.bucket["\(url)/\(BucketLayout(history).points)\(name)"],
+            let point = try? RestorePoint.decode(bytes, key: name).get()
+        else { return nil }
+        let image = point.image
+        let behind = point.behind.map {
+            (TopicPartition(topic: image.topic($0.topic)?.name ?? "", partition: $0.partition), $1)
+        }
+        return (point.time.milliseconds, Dictionary(uniqueKeysWithValues: behind))
+    }
+
+    /// Replicas keep the records that are within their local retention, unless new ones are told to skip them.
+    func willGiveUpRecords(of log: RecordLedger) {
+        let isKept =
+            log.spec.localRetentionMs == TopicSpec.longLocalRetentionMs && log.spec.retentionMs < 0
+            && store?.options.skipsUploaded == false
+        if log.spec.evictsRecords, !isKept { log.loss.givenUpEnd = .max }
     }
 
     /// The uploaded records were given up. None of them is after the highest high watermark so far.

@@ -9,9 +9,16 @@ struct RestoreChecker {
     /// Everything that was acknowledged before this time must be there.
     private let momentMs: Int64
 
-    init(_ partitions: [(log: RecordLedger, restored: FetchedRange)], pointMs: Int64) {
-        self.partitions = partitions
-        momentMs = Self.moment(of: partitions.map { ($0, $1.start) }, pointMs: pointMs)
+    /// The point says that these lack records.
+    private let behind: Set<TopicPartition>
+
+    init(
+        _ partitions: [(log: RecordLedger, restored: FetchedRange)], pointMs: Int64,
+        behind: Set<TopicPartition> = []
+    ) {
+        (self.partitions, self.behind) = (partitions, behind)
+        momentMs =
+            behind.isEmpty ? Self.moment(of: partitions.map { ($0, $1.start) }, pointMs: pointMs) : pointMs
     }
 
     /// A restore point is one moment. So if it shows a deletion, it holds what was acknowledged before that was
@@ -36,8 +43,9 @@ struct RestoreChecker {
             log in
             guard log.isCertain, log.tieredSinceMs ?? .max < pointMs, let id = image.topicIDs[log.topicName]
             else { return nil }
-            let state =
-                image.remote[TopicIDPartition(topic: id, partition: log.partition)] ?? RemoteLogState()
+            let key = TopicIDPartition(topic: id, partition: log.partition)
+            let state = image.remote[key] ?? RemoteLogState()
+            if point.behind[key] != nil { return nil }
             return (log, state.start.value..<state.requiredEnd.value)
         }
         let momentMs = moment(of: ranges.map { ($0, $1.lowerBound) }, pointMs: pointMs)
@@ -55,7 +63,7 @@ struct RestoreChecker {
     func checkRecords() throws(Violation) {
         var visible: Set<ObjectIdentifier> = []
         for (log, restored) in partitions {
-            try log.check(logStart: restored.start)
+            if !behind.contains(log.id) { try log.check(logStart: restored.start) }
             for (offset, record, isVisible) in restored.records {
                 let transaction = try log.place(record, at: offset).transaction
                 guard isVisible, let transaction else { continue }
@@ -71,7 +79,10 @@ struct RestoreChecker {
         guard position <= end else {
             throw Violation("no group is ahead of its data", "it is at \(position) of \(end)")
         }
-        guard committer.mayHave(position, sinceMs: momentMs) else {
+        guard
+            behind.contains(where: { $0.topic == TopicName.consumerOffsets })
+                || committer.mayHave(position, sinceMs: momentMs)
+        else {
             throw Violation(
                 "a restore keeps group positions", "position \(position) is older than the restore point")
         }
@@ -82,10 +93,14 @@ struct RestoreChecker {
     )
         throws(Violation)
     {
+        // A partition that is behind is restored with a gap after its records, or with a later start if it has none.
+        let isBehind = behind.contains(log.id)
         let offsets = restored.records.filter(\.isVisible).map(\.offset)
         let (found, ids) = (Set(offsets), Set(restored.records.filter(\.isVisible).map(\.record.id)))
         for entry in log.entries {
-            guard let offset = entry.offset, offset >= restored.start, !found.contains(offset),
+            guard let offset = entry.offset,
+                offset >= restored.start || isBehind && !log.mayBeRemoved(at: offset),
+                !found.contains(offset),
                 !ids.contains(entry.record.id),
                 offset >= restored.end || !log.mayBeCompacted(offset, before: restored.end)
             else { continue }
@@ -93,7 +108,9 @@ struct RestoreChecker {
             if let transaction = entry.transaction, visible.contains(ObjectIdentifier(transaction)) {
                 throw Violation("no transaction is half visible", details)
             }
-            if entry.confirmedAtMs < momentMs || entry.transaction == nil && offset < offsets.last ?? 0 {
+            if entry.confirmedAtMs < momentMs && !isBehind
+                || entry.transaction == nil && offset < offsets.last ?? 0
+            {
                 throw Violation("a restore has everything before its point", details)
             }
         }

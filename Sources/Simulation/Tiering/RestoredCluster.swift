@@ -1,5 +1,7 @@
+import Client
 import Messages
 import Metadata
+import RemoteLog
 import Vocabulary
 
 /// A new cluster that is restored from the original's bucket. It has its own world, whose clock also drives that of
@@ -50,8 +52,9 @@ final class RestoredCluster {
     }
 
     /// Starts the brokers, and runs `cluster restore` until it succeeds.
+    /// - Parameter time: of the point to restore, unless that has expired. Nil for the newest.
     /// - Returns: a time that the restore point is not older than.
-    func restore(hasFaults: Bool) -> Int64 {
+    func restore(hasFaults: Bool, at time: Int64? = nil) -> Int64 {
         advanceOlder()
         cluster.inspect(everyMs: 250)
         for node in cluster.nodes {
@@ -65,10 +68,17 @@ final class RestoredCluster {
         }
         var (request, pointMs) = (RestoreClusterRequest(), Int64(0))
         (request.url, request.history) = (original.simulation.store.url, original.cluster.history ?? .zero)
+        request.timestamp = time ?? -1
         for isDryRun in [true, false] {
             request.validateOnly = isDryRun
             cluster.require("a cluster can be restored", withinMs: 60_000) {
-                let response = client.call(request, version: 0)
+                let response = client.call(request, version: 1)
+                if let code = response.map({ ErrorCode.of($0.errorCode) }),
+                    code == .resourceNotFound || code == .policyViolation
+                        || code == .kafkaStorageError && isDryRun
+                {
+                    request.timestamp = -1
+                }
                 world.note(.world, "RESTORE:", text: response.map { "\($0)" } ?? "no response")
                 if let response, response.errorCode == 0 {
                     pointMs = response.timestamp
@@ -89,7 +99,14 @@ final class RestoredCluster {
     /// - Returns: the ledgers of the restored partitions, or nil after a failure.
     func check(against source: TopicWorkload, pointMs: Int64) -> [RecordLedger]? {
         let scanner = LogScanner(cluster: cluster)
-        let covered = source.logs.filter { $0.tieredSinceMs ?? .max < max(pointMs, 1) }
+        let origin = cluster.newestImage?.remote.sources.last
+        let stored = origin.flatMap {
+            cluster.storedPoint($0.point ?? "", of: $0.history, at: original.simulation.store.url)
+        }
+        let behind = stored?.behind ?? [:]
+        let covered = source.logs.filter {
+            $0.tieredSinceMs ?? .max < max(pointMs, 1) && behind[$0.id] != .firstUpload
+        }
         var partitions: [(log: RecordLedger, restored: FetchedRange)] = []
         for log in covered.shuffled(using: &world.workload) {
             // The topic may have grown after the point.
@@ -103,7 +120,7 @@ final class RestoredCluster {
         older.run(until: world.now)
         // The original's operator may have turned tiering off meanwhile.
         partitions.removeAll { $0.log.tieredSinceMs ?? .max >= max(pointMs, 1) }
-        let checker = RestoreChecker(partitions, pointMs: pointMs)
+        let checker = RestoreChecker(partitions, pointMs: pointMs, behind: Set(behind.keys))
         world.check("the point of \(pointMs - world.wallClockMs(at: Instant(nanoseconds: 0))) ms") {
             () throws(Violation) in
             try checker.checkRecords()

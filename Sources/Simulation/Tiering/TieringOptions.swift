@@ -12,13 +12,19 @@ struct TieringOptions: Sendable {
     var lastingFault: StoreOptions.Fault?
     /// While the topics are deleted at the end.
     var refusesDeletes: Bool = false
+    /// The restore asks for a point from before the last faults.
+    var restoresEarlierPoint: Bool = false
+    /// The operator moves the original's objects to the restored cluster's URL.
+    var movesOriginal: Bool = false
 
     static func drawn(from chance: inout SeededGenerator) -> TieringOptions {
         TieringOptions(
             restore: chance.pick(.none, .disaster, .disaster, .drill),
             restoredBrokers: chance.pick(1, 2, 3, 4),
-            hasTrial: chance.once(in: 3), lastingFault: chance.pick(nil, nil, nil, .outage, .hang, .throttle),
-            refusesDeletes: chance.once(in: 4))
+            hasTrial: chance.once(in: 3),
+            lastingFault: chance.pick(nil, nil, nil, .outage, .hang, .throttle, .stuckPartitions),
+            refusesDeletes: chance.once(in: 4), restoresEarlierPoint: chance.once(in: 2),
+            movesOriginal: chance.once(in: 2))
     }
 }
 

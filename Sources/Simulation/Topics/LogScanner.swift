@@ -12,25 +12,30 @@ struct LogScanner {
 
     /// Begins again at the log start whenever that passes the position.
     /// - Parameter end: an offset that the high watermark must reach.
-    func scan(_ log: RecordLedger, from start: Int64 = 0, reaching end: Int64, readsCommitted: Bool = true)
+    /// - Parameter topic: another one with the same records.
+    func scan(
+        _ log: RecordLedger, in topic: String? = nil, from start: Int64 = 0, reaching end: Int64,
+        readsCommitted: Bool = true
+    )
         -> FetchedRange
     {
+        let id = TopicPartition(topic: topic ?? log.topicName, partition: log.partition)
         var fetched = FetchedRange(from: start)
         cluster.require("a partition can be read to its end", everyMs: 30) {
-            while let data = fetch(log.id, from: fetched.end, readsCommitted: readsCommitted) {
+            while let data = fetch(id, from: fetched.end, readsCommitted: readsCommitted) {
                 let position = fetched.end
-                if data.errorCode == ErrorCode.offsetOutOfRange.rawValue, let start = logStart(of: log.id),
+                if data.errorCode == ErrorCode.offsetOutOfRange.rawValue, let start = logStart(of: id),
                     start > position
                 {
                     fetched = FetchedRange(from: start)
                 }
-                cluster.world.check("Fetch of \(log.id)") { () throws(Violation) in
+                cluster.world.check("Fetch of \(id)") { () throws(Violation) in
                     try fetched.add(data, isCompacted: log.spec.isCompacted, scratch: scratch)
                 }
                 if data.errorCode == 0, fetched.end >= max(end, data.highWatermark) { return nil }
-                if fetched.end == position { return "\(log.id) at \(position) of \(end): \(data)" }
+                if fetched.end == position { return "\(id) at \(position) of \(end): \(data)" }
             }
-            return "\(log.id) at \(fetched.end): no response; \(cluster.standing)"
+            return "\(id) at \(fetched.end): no response; \(cluster.standing)"
         }
         return fetched
     }

@@ -68,7 +68,7 @@ final class TopicOperator: ClientDriver {
                 world.workload.once(in: 3)
             else { return false }
             switchTiering(of: logs.filter { $0.topicName == log.topicName }, client, at: server)
-        case .drain, .rebalance, .status, .recreate, .resetBucket: return false
+        default: return false
         }
         return true
     }
@@ -103,7 +103,7 @@ final class TopicOperator: ClientDriver {
             ("preallocate", "\(world.workload.once(in: 2))"),
         ]
         if spec.retentionMs >= 0 { choices.append(("retention.ms", "\(world.workload.pick(2000, 600_000))")) }
-        if spec.evictsRecords {
+        if spec.evictsRecords, spec.localRetentionMs != TopicSpec.longLocalRetentionMs {
             choices.append(("local.retention.ms", "\(world.workload.pick(1, 200, 1500))"))
         }
         let config = choices.randomElement(using: &world.workload)!
@@ -118,7 +118,7 @@ final class TopicOperator: ClientDriver {
         unsettled.insert(name)
         for log in partitions where !turnsOn {
             log.tieredSinceMs = nil
-            if log.spec.evictsRecords { log.loss.givenUpEnd = .max }
+            cluster.willGiveUpRecords(of: log)
         }
         let configs = [("remote.storage.enable", "\(turnsOn)"), ("remote.log.delete.on.disable", "true")]
         admin.alter(name, set: configs, client, at: server) { [self] in
@@ -135,4 +135,9 @@ final class TopicOperator: ClientDriver {
     }
 
     func isSwitchingTiering(of topic: String) -> Bool { unsettled.contains(topic) }
+
+    /// While a command switches it.
+    func setSwitchingTiering(of topic: String, _ isSwitching: Bool) {
+        if isSwitching { unsettled.insert(topic) } else { unsettled.remove(topic) }
+    }
 }

@@ -4,6 +4,9 @@ import Vocabulary
 package struct TopicSpec: Sendable {
     package enum Policy: String, CaseIterable, Sendable { case delete, compact, compactDelete }
 
+    /// No run lasts that long.
+    static let longLocalRetentionMs: Int64 = 86_400_000
+
     let name: String
     var policy: Policy = .delete
     /// It starts with the lower count, and may grow to the upper one.
@@ -46,6 +49,7 @@ package struct TopicSpec: Sendable {
             case "tiered": isTiered = true
             case "switched": switchesTiering = true
             case "evicted": localRetentionMs = 200
+            case "cached": localRetentionMs = Self.longLocalRetentionMs
             case "queue": isQueue = true
             case "validated": isValidated = true
             case "uncompacted": delaysCompaction = true
@@ -65,7 +69,7 @@ package struct TopicSpec: Sendable {
         }
         (spec.segmentMs, spec.deleteRetentionMs) = (chance.pick(200, 500, 2000), chance.pick(0, 300, 1000))
         (spec.isTiered, spec.switchesTiering) = (!chance.once(in: 4), chance.once(in: 3))
-        spec.localRetentionMs = chance.pick(nil, nil, 1, 200, 1500)
+        spec.localRetentionMs = chance.pick(nil, longLocalRetentionMs, 1, 200, 1500)
         (spec.isQueue, spec.isValidated, spec.isRecreated) = (
             chance.once(in: 2), chance.once(in: 2), chance.once(in: 5)
         )
@@ -102,7 +106,7 @@ package struct TopicSpec: Sendable {
         }
         if isTiered { configs.append(("remote.storage.enable", "true")) }
         if isTiered || switchesTiering, let localRetentionMs {
-            let limit = retentionMs < 0 ? localRetentionMs : min(localRetentionMs, retentionMs)
+            let limit = retentionMs < 0 ? localRetentionMs : min(localRetentionMs, retentionMs, 2000)
             configs.append(("local.retention.ms", "\(limit)"))
         }
         if isValidated { configs.append(("value.schema.validation", "payload")) }

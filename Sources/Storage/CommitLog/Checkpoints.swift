@@ -260,6 +260,21 @@ package final class Checkpoints: Sendable {
         }
     }
 
+    /// The log has older records again.
+    func lowerStart(_ partition: TopicPartition, _ topicID: TopicID, to offset: Offset) throws(DiskError) {
+        try journal.withLock { journal throws(DiskError) in
+            guard let row = table.withLock({ $0.row(partition, topicID) }) else { return }
+            var marks = row.marks
+            marks.startOffset = offset
+            try write([.init(partition: partition, topicID: topicID, marks: marks, cut: row.cutAt)], &journal)
+            // A start that was seen earlier must not be noted now.
+            table.withLock { table in
+                table.cuts += 1
+                table.rows[partition]?.cut = table.cuts
+            }
+        }
+    }
+
     /// While set, `close` lowers no high watermark: one above its log's end shows a loss that the controller may not know of.
     package func keepHighWatermarks(_ keeps: Bool) { table.withLock { $0.keepsHighWatermarks = keeps } }
 

@@ -27,14 +27,14 @@ package final class Log: @unchecked Sendable {
     init(
         disk: any Disk, checkpoints: Checkpoints?, topicPartition: TopicPartition, topicID: TopicID,
         config: LogConfig,
-        startOffset: Offset
+        startOffset: Offset, directory: String? = nil
     ) {
         (self.topicPartition, self.topicID, self.config) = (topicPartition, topicID, config)
         self.checkpoints = checkpoints
         reader = LogReader(disk: disk)
         sequencer = Sequencer(startOffset: startOffset)
         store = SegmentStore(
-            disk: disk, directory: topicPartition.description, startOffset: startOffset,
+            disk: disk, directory: directory ?? topicPartition.description, startOffset: startOffset,
             hasManifest: checkpoints != nil, space: checkpoints?.space)
     }
 

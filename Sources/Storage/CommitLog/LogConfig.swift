@@ -45,6 +45,8 @@ package struct LogConfig: Equatable, Sendable {
         let localRetentionMs: Int64
         let localRetentionBytes: Int64
         package let uploads: Bool
+        /// `remote.storage.download`.
+        package var downloads = false
 
         /// A negative retention is no limit beyond the total one.
         package init(localRetentionMs: Int64, localRetentionBytes: Int64, uploads: Bool) {
@@ -59,7 +61,7 @@ package struct LogConfig: Equatable, Sendable {
 
     /// The local copy has a retention of its own.
     package var evictsUploadedRecords: Bool {
-        guard isTiered, let tiering else { return false }
+        guard isTiered, let tiering, !tiering.downloads else { return false }
         return tiering.localRetentionMs >= 0 && tiering.localRetentionMs != retentionMs
             || tiering.localRetentionBytes >= 0 && tiering.localRetentionBytes != retentionBytes
     }

@@ -21,6 +21,25 @@ package struct ProducerTracker: Equatable, Sendable {
         return AbortedTransaction(producerID: header.producerID, firstOffset: Offset(first))
     }
 
+    /// A state from which the batches between `start` and `offset` lead to this one again. It is not the exact state at
+    /// `start`: a producer that writes later has forgotten its older batches and epochs.
+    package func rewound(to start: Offset) -> ProducerTracker {
+        guard start < offset else { return self }
+        var earlier = ProducerTracker(at: start)
+        for (id, state) in states.states {
+            var kept = state
+            kept.begin(epoch: state.epoch)
+            for index in 0..<state.batchCount where state[index].lastOffset < start.value {
+                kept.add(state[index])
+            }
+            if kept.currentTransactionStart >= start.value { kept.currentTransactionStart = -1 }
+            if kept.batchCount > 0 || state.batchCount == 0 || kept.currentTransactionStart >= 0 {
+                earlier.states[id] = kept
+            }
+        }
+        return earlier
+    }
+
     package mutating func skip(to end: Offset) { offset = max(offset, end) }
 
     package mutating func expire(afterMs limit: Int64, now: Timestamp) {
@@ -28,6 +47,11 @@ package struct ProducerTracker: Equatable, Sendable {
     }
 
     package var lastStableOffset: Offset { states.openTransactions.first.map { Offset($0) } ?? offset }
+
+    /// Whether a producer that has not expired has used transactions.
+    package var hasTransactions: Bool {
+        states.states.values.contains { $0.coordinatorEpoch >= 0 || $0.currentTransactionStart >= 0 }
+    }
 
     /// The producers with an open transaction, by id.
     package var openTransactions: [ProducerSummary] {

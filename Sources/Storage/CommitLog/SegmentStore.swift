@@ -50,6 +50,29 @@ final class SegmentStore {
         segments.append(try Segment.open(disk, directory, offset, hasAborted: hasAborted, now: now))
     }
 
+    /// Moves the sealed and durable segments of another directory in front of the first.
+    /// They are below the log's start, so a crash removes them.
+    func prepend(_ other: SegmentStore, now: Timestamp) throws(DiskError) {
+        var moved: [Segment] = []
+        do throws(DiskError) {
+            for base in other.segments.map(\.baseOffset) {
+                var hasAborted = false
+                for (from, to) in zip(other.paths(of: base), paths(of: base)).reversed() {
+                    hasAborted = hasAborted || to.hasSuffix(".txnindex") && disk.exists(from)
+                    if disk.exists(from) { try disk.rename(from, to: to) } else { try disk.remove(to) }
+                }
+                moved.append(try Segment.open(disk, directory, base, hasAborted: hasAborted, now: now))
+            }
+            try disk.sync(.directory(directory))
+        } catch {
+            for segment in moved { segment.close(disk) }
+            for path in other.segments.flatMap({ paths(of: $0.baseOffset) }) { try? disk.remove(path) }
+            throw error
+        }
+        segments.insert(contentsOf: moved, at: 0)
+        sizeBytes += moved.reduce(0) { $0 + $1.size }
+    }
+
     /// Unlinks a segment that no reader uses.
     func removeSegment(at index: Int) throws(DiskError) {
         syncs.forget(segments[index].log)

@@ -183,6 +183,8 @@ extension AccessRule {
             .whole([.cluster(.alter)], UnregisterBrokerRequest()) { request, _ in
                 request.brokerId = 99
             })
+        rules.append(.whole([.cluster(.alter), .clusterAction], DescribeRestorePointsRequest()) { _, _ in })
+        rules.append(.whole([.cluster(.alter), .clusterAction], ReadRestorePointRequest()) { _, _ in })
         rules.append(
             .whole([.cluster(.alter), .clusterAction], RestoreClusterRequest()) { request, _ in
                 request.validateOnly = true

@@ -1,9 +1,11 @@
 import CommitLog
+import Messages
 import Ports
 import SimulatedDisk
 import Testing
 import Vocabulary
 
+@testable import Loops
 @testable import Partitions
 
 /// A batch of 20,000 records bypasses the journal, and the broker crashes before a checkpoint.

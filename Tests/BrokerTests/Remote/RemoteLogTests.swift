@@ -19,8 +19,10 @@ private struct Fixture {
     var open: [Int64: Int64] = [:]
     var random: SeededGenerator
 
-    init(seed: UInt64, uploads: Int) throws {
-        random = SeededGenerator(seed: seed)
+    let chunkBytes: Int?
+
+    init(seed: UInt64, uploads: Int, chunkBytes: Int? = nil) throws {
+        (random, self.chunkBytes) = (SeededGenerator(seed: seed), chunkBytes)
         for _ in 0..<uploads { try upload() }
     }
 
@@ -65,7 +67,7 @@ private struct Fixture {
 
     mutating func upload(losing lost: Int = 0) throws {
         var sizes = RemoteSizes()
-        sizes.pageSegments = 4
+        (sizes.pageSegments, sizes.chunkBytes) = (4, chunkBytes)
         let name = ObjectName(
             history: .zero, metadataOffset: Int64(batches.count), leaderEpoch: 0, nonce: random.next())
         let make = { [state] in
@@ -127,6 +129,56 @@ struct RemoteLogTests {
             )
         }
         #expect(try log.read { try $0.endOffset(of: 1) }.value?.offset == 100)
+    }
+
+    @Test func `a read of one batch downloads only its chunk, and notices corruption in it`() throws {
+        var log = try Fixture(seed: 3, uploads: 10, chunkBytes: 1)
+        let end = try #require(log.state.manifest).end
+        func read(_ offset: Int) throws -> [UInt8] {
+            try log.read {
+                try RemoteReader($0, bound: end).batches(from: Offset(Int64(offset)), maxBytes: 1)
+            }.value.bytes
+        }
+        for offset in log.batches.indices { #expect(try read(offset) == log.batches[offset].bytes) }
+        let first = try #require(log.objects.first { $0.value.starts(with: log.batches[0].bytes) })
+        log.objects[first.key]?[20] ^= 1
+        #expect(try read(1) == log.batches[1].bytes)
+        #expect(throws: RemoteError.self) { try read(0) }
+    }
+
+    @Test func `a check names each damaged object, and reads all the others`() throws {
+        var log = try Fixture(seed: 1, uploads: 25, chunkBytes: 1)
+        try log.dropUnreferenced()
+        func check() throws -> ManifestCheck {
+            var check = ManifestCheck(from: 0)
+            _ = try log.read { try check.run($0, segmentsMax: .max) }
+            return check
+        }
+        #expect(try check().damage.isEmpty && check().byteCount == log.state.manifest?.byteCount)
+        let keys = log.objects.keys.sorted()
+        let damaged = try [".log", ".aborted"].map { suffix in
+            try #require(keys.last { $0.hasSuffix(suffix) })
+        }
+        log.objects[damaged[0]] = nil
+        log.objects[damaged[1]]?[1] ^= 1
+        let found = try check()
+        #expect(
+            found.next == nil && found.damage.count == 2
+                && damaged.allSatisfy { key in found.damage.contains { $0.hasPrefix(key) } })
+    }
+
+    @Test func `a rewound producer state leads to the same state again`() throws {
+        var log = try Fixture(seed: 4, uploads: 0)
+        let batches = (0..<40).map { _ in log.nextBatch() }
+        func replay(_ start: ProducerTracker) throws -> ProducerTracker {
+            var tracker = start
+            for bytes in batches[Int(start.offset.value)...] {
+                _ = tracker.append(bytes.span.bytes, try BatchHeader(bytes.span.bytes), now: 0)
+            }
+            return tracker
+        }
+        let whole = try replay(ProducerTracker(at: 0))
+        for start in 0..<40 as Range<Int64> { #expect(try replay(whole.rewound(to: Offset(start))) == whole) }
     }
 
     @Test func `retention passes only segments that are wholly expired or in excess`() throws {

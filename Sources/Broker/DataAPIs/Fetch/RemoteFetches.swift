@@ -41,7 +41,8 @@ struct RemoteFetches {
             }
             let remote = try reader(of: entry, objects)
             let batches = try remote.batches(
-                from: entry.fetchOffset, maxBytes: maxBytes, minOneBatch: minOneBatch,
+                from: entry.fetchOffset, maxBytes: maxBytes,
+                stepBytes: min(Int(entry.maxBytes), wait.maxBytes), minOneBatch: minOneBatch,
                 tellsAborted: wait.isolation == .readCommitted)
             (part.records, part.read.aborted) = (batches.bytes, batches.aborted)
             // Compaction had removed everything up to the local log.
@@ -121,7 +122,8 @@ struct RemoteFetches {
         guard wait.set.entries.indices.contains(slot), let entry = wait.set.entries[slot] else { return }
         let objects = loop.remote.makeObjects()
         _ = try? reader(of: entry, objects).batches(
-            from: entry.fetchOffset, maxBytes: 0, minOneBatch: false,
+            from: entry.fetchOffset, maxBytes: 0, stepBytes: min(Int(entry.maxBytes), wait.maxBytes),
+            minOneBatch: false,
             tellsAborted: wait.isolation == .readCommitted)
         _ = startLoads(of: objects.wanted, slot, for: wait)
         loop.remote.readAhead(for: objects)

@@ -12,11 +12,15 @@ package final class RemoteIO {
     /// The loop does not touch what `body` captures until the work returns.
     private final class Operation<Value>: Work, @unchecked Sendable {
         let objects: RemoteObjects
+        let place: WorkPlace
         private(set) var result: Result<Value, RemoteError> = .failure(.pending)
         private let body: (RemoteObjects) throws(RemoteError) -> Value
 
-        init(_ objects: RemoteObjects, _ body: @escaping (RemoteObjects) throws(RemoteError) -> Value) {
-            (self.objects, self.body) = (objects, body)
+        init(
+            _ objects: RemoteObjects, in place: WorkPlace,
+            _ body: @escaping (RemoteObjects) throws(RemoteError) -> Value
+        ) {
+            (self.objects, self.place, self.body) = (objects, place, body)
         }
 
         func step() -> Bool {
@@ -85,7 +89,14 @@ package final class RemoteIO {
         _ body: @escaping (RemoteObjects) throws(RemoteError) -> Value,
         completion: @escaping (Result<Value, RemoteError>) -> Void
     ) {
-        resume(Operation(makeObjects(), body), completion)
+        run(in: .shared, body, completion: completion)
+    }
+
+    package func run<Value>(
+        in place: WorkPlace, _ body: @escaping (RemoteObjects) throws(RemoteError) -> Value,
+        completion: @escaping (Result<Value, RemoteError>) -> Void
+    ) {
+        resume(Operation(makeObjects(), in: place, body), completion)
     }
 
     private func resume<Value>(
@@ -105,7 +116,7 @@ package final class RemoteIO {
             return readAhead(for: objects)
         }
         readAhead(for: objects)
-        work.run(operation) { [unowned self] in
+        work.run(operation, in: operation.place) { [unowned self] in
             if case .failure(.pending) = operation.result { return resume(operation, completion) }
             readAhead(for: objects)
             if case .failure(.store(let error)) = operation.result { report(error) }
@@ -134,11 +145,13 @@ package final class RemoteIO {
         case .cached(let loaded): if let waiter { turn.emit(.post(waiter.mail(loaded))) }
         case .admitted:
             if isLimited { remote.fetchRate.charge(item.range.bytes.count, at: now) }
-            let url = (sources ?? broker.topology.current().image.remote.sources).first {
+            let source = (sources ?? broker.topology.current().image.remote.sources).first {
                 $0.history == item.name.history
-            }?.url
+            }
+            let url = sources == nil ? source.map(remote.located)?.url : source?.url
             send(.get(item.key, item.range.bytes), at: url, decode: { item.decode($0.bytes) }) {
                 [unowned self] loaded in
+                if sources == nil, let source, case .failure = loaded { remote.noteFailedRead(in: source) }
                 for case let waiter as LoopCallback<RemoteCache.Loaded> in remote.cache.complete(
                     item, with: loaded, now: now)
                 {

@@ -1,6 +1,8 @@
+package import Metadata
 package import Ports
 package import RemoteLog
 import Synchronization
+package import Vocabulary
 
 /// What a broker's loops share of tiered storage.
 package final class RemoteStorage: Sendable {
@@ -27,12 +29,35 @@ package final class RemoteStorage: Sendable {
         package var downloadProblem: String?
         /// Why unused objects stay in the bucket.
         package var deletionProblem: String?
+        /// Why the records of a topic with `remote.storage.download` do not arrive.
+        package var backfillProblem: String?
+        /// A source whose objects are needed, and cannot be found.
+        package var missingSource: RemoteSource?
     }
 
     package let cache: RemoteCache = RemoteCache()
     package let copyRate: ByteRate = ByteRate()
     package let fetchRate: ByteRate = ByteRate()
     private let values: Mutex<Counters> = Mutex(Counters())
+    private let sources: Mutex<(found: [UUID128: RemoteSource], unreadable: Set<UUID128>)> = Mutex(([:], []))
+
+    /// With the URL at which its objects are now.
+    package func located(_ source: RemoteSource) -> RemoteSource {
+        var located = source
+        if let found = sources.withLock({ $0.found[source.history] }) { located.url = found.url }
+        return located
+    }
+
+    package func didLocate(_ source: RemoteSource) { sources.withLock { $0.found[source.history] = source } }
+
+    func noteFailedRead(in source: RemoteSource) {
+        sources.withLock { _ = $0.unreadable.insert(source.history) }
+    }
+
+    /// The sources in which a read has failed since the last call.
+    package func takeUnreadableSources() -> Set<UUID128> {
+        sources.withLock { exchange(&$0.unreadable, with: []) }
+    }
 
     package var counters: Counters { values.withLock { $0 } }
 

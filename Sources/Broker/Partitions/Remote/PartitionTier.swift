@@ -48,6 +48,7 @@ package struct PartitionTier {
     package func noteLeaderStart(_ start: Offset) {
         let matches = matchesUploads
         partition.standing.withLock { standing in
+            if start <= standing.tier.log?.start ?? 0 { standing.tier.leaderStart = 0 }
             guard standing.tier.hasRemoteRecords, start > standing.tier.log?.start ?? 0,
                 standing.reader?.endOffset ?? 0 >= start,
                 matches
@@ -67,7 +68,7 @@ package struct PartitionTier {
         let state = state
         return try partition.withLog { log, highWatermark throws(LogError) in
             let deleted = min(state.log?.start ?? 0, highWatermark)
-            guard state.isTiered else { return (deleted, 0) }
+            guard state.isTiered, log.config.tiering?.downloads != true else { return (deleted, 0) }
             let limit =
                 Canary.evictsBeforeUpload.isChosen
                 ? highWatermark : min(state.log?.evictableEnd ?? 0, highWatermark)
@@ -78,7 +79,9 @@ package struct PartitionTier {
 
     package func evict(before offset: Offset, now: Timestamp) throws(Partition.Failure) -> [DeletedSegment] {
         try partition.withLog { log, highWatermark throws(LogError) in
-            offset <= highWatermark && !isRestoring ? try log.evict(before: offset, now: now) : []
+            // The config may have changed since the offset was chosen.
+            let end = log.config.tiering?.downloads == true ? min(offset, self.log?.start ?? 0) : offset
+            return end <= highWatermark && !isRestoring ? try log.evict(before: end, now: now) : []
         }
     }
 
@@ -91,6 +94,32 @@ package struct PartitionTier {
                 try log.expiry(now: time, highWatermark: highWatermark),
                 log.excessEnd(highWatermark: highWatermark)
             )
+        }
+    }
+
+    // MARK: - Downloading evicted records
+
+    /// How many offsets this replica, or the leader that it last heard from, has only in the bucket.
+    package var evictedCount: Int64 {
+        partition.standing.withLock { standing in
+            guard standing.tier.hasRemoteRecords, let start = standing.tier.log?.start else { return 0 }
+            let leaderStart = standing.role == .leader ? 0 : standing.tier.leaderStart
+            return max(0, max(standing.reader?.startOffset ?? 0, leaderStart) - start)
+        }
+    }
+
+    /// Blocks.
+    /// - Returns: also the loops to wake.
+    package func extendingBackwards<Value: Sendable>(_ body: (Log) throws(LogError) -> Value) throws(Partition
+        .Failure) -> (Value, UInt64)
+    {
+        try partition.withLog { log, _ throws(LogError) in
+            guard !isRestoring, log.config.tiering?.downloads == true else { throw .stale }
+            let value = try body(log)
+            return partition.standing.withLock { standing in
+                standing.durable.filesSynced(upTo: min(log.syncedOffset, log.endOffset))
+                return (value, standing.durableMoved() | standing.startMoved(to: log.startOffset))
+            }
         }
     }
 

@@ -6,7 +6,8 @@ import RemoteLog
 import Requests
 import Vocabulary
 
-/// Lets a new or repaired follower begin after the uploaded records, with their producer state (KIP-1023).
+/// Gives a new or repaired follower the producer state of the records that its leader has only in the bucket. With
+/// `follower.fetch.last.tiered.offset.enable`, it begins after all uploaded records (KIP-1023).
 final class UploadSkipper {
     /// After that, the follower copies the leader's local log instead.
     private static let waitMaxMs: Int64 = 3000
@@ -27,17 +28,21 @@ final class UploadSkipper {
             end <= max(leaderStart, reader.startOffset), partition.tier.isTiered
         else { return false }
         let log = partition.tier.log ?? RemoteLogState()
-        // The bucket is only a backup then. A replica without the old records would lose them for all if it led.
-        if loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == false,
-            !Canary.skipsRetainedRecords.isChosen
-        {
-            return false
-        }
+        let skipsAll = skipsAllUploaded(partition)
         if end < leaderStart {
-            return max(leaderStart, log.evictableEnd) > log.start && attempts[partition.key] != .some(end)
+            return max(leaderStart, skipsAll ? log.evictableEnd : 0) > log.start
+                && attempts[partition.key] != .some(end)
         }
-        return log.evictableEnd > log.start && log.evictableEnd >= end && attempts[partition.key] == nil
+        return skipsAll && log.evictableEnd > log.start && log.evictableEnd >= end
+            && attempts[partition.key] == nil
             && !isInSync() && !partition.tier.matchesUploads
+    }
+
+    /// If the bucket is then lost or given up, and this replica leads, the others lose the records that it has skipped.
+    private func skipsAllUploaded(_ partition: Partition) -> Bool {
+        Canary.skipsRetainedRecords.isChosen
+            || loop.topology.topic(id: partition.topicID)?.config.log.evictsUploadedRecords == true
+                && loop.configs.isOn(TieringConfig.skipsUploaded)
     }
 
     /// - Parameter completion: receives nil if the bucket does not help.
@@ -66,9 +71,10 @@ final class UploadSkipper {
         _ finish: @escaping (Result<ProducerTracker, RemoteError>) -> Void
     ) {
         if let manifest = partition.tier.log?.manifest, manifest.stableEnd >= leaderStart {
+            let start = skipsAllUploaded(partition) ? manifest.stableEnd : leaderStart
             return loop.remote.run(
                 { objects throws(RemoteError) in
-                    try RemoteIndex(partition.key, manifest, objects).producers()[0]
+                    try RemoteIndex(partition.key, manifest, objects).producers()[0].rewound(to: start)
                 }, completion: finish)
         }
         // This broker's metadata lags behind the leader's.

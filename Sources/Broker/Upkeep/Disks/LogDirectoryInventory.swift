@@ -8,7 +8,9 @@ package import Vocabulary
 /// Lists the replicas in each log directory.
 package struct LogDirectoryInventory {
     /// `remote` is nil unless the partition uses the bucket.
-    package typealias Replica = (index: Int32, bytes: Int64, remote: (bytes: Int64, lagBytes: Int64)?)
+    package typealias Replica = (
+        index: Int32, bytes: Int64, remote: (bytes: Int64, lagBytes: Int64, offsetsToDownload: Int64)?
+    )
 
     package struct Directory {
         package let path: String
@@ -42,8 +44,11 @@ package struct LogDirectoryInventory {
                 where partition.disk === entry.disk && isWanted(partition.id) {
                     let released = mover.isMoving(partition) ? mover.current?.released : nil
                     if let bytes = partition.reader?.byteCount ?? released?.byteCount {
-                        let remote = topic.config.log.tiering.map { _ in
-                            (partition.tier.log?.manifest?.byteCount ?? 0, partition.tier.lagBytes)
+                        let remote = topic.config.log.tiering.map {
+                            (
+                                partition.tier.log?.manifest?.byteCount ?? 0, partition.tier.lagBytes,
+                                $0.downloads ? partition.tier.evictedCount : -1
+                            )
                         }
                         sizes.append((partition.id.partition, bytes, remote))
                     }

@@ -39,8 +39,9 @@ package struct BucketOwnership {
             return completion(
                 MetadataError(.invalidRequest, "This cluster has no completed restore or recovery."))
         }
-        inSequence(remote.sources.filter { !$0.isOwned && !force }[...], requireGone) {
-            inSequence(remote.sources.filter { !$0.isOwned }[...], { claim($0, force: force, then: $1) }) {
+        let sources = remote.sources.filter { !$0.isOwned }.map(loop.broker.remote.located)
+        inSequence(force ? [] : sources[...], requireGone) {
+            inSequence(sources[...], { claim($0, force: force, then: $1) }) {
                 submit(.ownSources)
             }
         }

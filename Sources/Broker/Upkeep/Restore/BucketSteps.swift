@@ -73,6 +73,12 @@ struct BucketSteps {
         BucketSteps(io: io) { $0.isDataLoss ? recover($0) : fail($0) }
     }
 
+    func onNotFound(_ recover: @escaping () -> Void) -> BucketSteps {
+        BucketSteps(io: io) { error in
+            if case .store(let cause) = error, cause.reason == .notFound { recover() } else { fail(error) }
+        }
+    }
+
     /// For steps that the store need not permit.
     func onRefusal(_ recover: @escaping () -> Void) -> BucketSteps {
         BucketSteps(io: io) { error in
@@ -93,8 +99,32 @@ func inSequence<Item>(
     _ items: ArraySlice<Item>, _ body: @escaping (Item, @escaping () -> Void) -> Void,
     then next: @escaping () -> Void
 ) {
-    guard let first = items.first else { return next() }
-    body(first) { inSequence(items.dropFirst(), body, then: next) }
+    var rest = items
+    // A loop, because many items that are done at once would overflow the stack.
+    while let item = rest.popFirst() {
+        var (isInBody, isDone) = (true, false)
+        body(item) { [rest] in
+            isDone = true
+            if !isInBody { inSequence(rest, body, then: next) }
+        }
+        isInBody = false
+        if !isDone { return }
+    }
+    next()
+}
+
+/// Like `inSequence`, for several items at a time.
+func inLanes<Item>(
+    _ items: [Item], count: Int, _ body: @escaping (Item, @escaping () -> Void) -> Void,
+    then next: @escaping () -> Void
+) {
+    var runningCount = count
+    for lane in 0..<count {
+        inSequence(items[items.count * lane / count..<items.count * (lane + 1) / count], body) {
+            runningCount -= 1
+            if runningCount == 0 { next() }
+        }
+    }
 }
 
 extension UUID128 {

@@ -9,131 +9,84 @@ package import Vocabulary
 
 /// One run of `cluster restore`. It changes only metadata and znodes: the elected replicas fetch their own data.
 package final class ClusterRestore {
-    private typealias Candidate = (history: UUID128, name: String, point: RestorePoint, image: ClusterImage)
-
-    /// A running original can replace its restore point at any time.
-    private static let attemptsMax: Int = 10
+    /// How many earlier points are searched for what a damaged one lacks.
+    private static let fallbacksMax: Int = 3
 
     private unowned let loop: ControlEnvironment
     private unowned let controller: ControllerClient
+    private let finder: PointFinder
     private let completion: (Result<RestorePlan?, MetadataError>) -> Void
-    /// Nil for this cluster's own store.
-    private var url: String?
+    private var time: Timestamp?
     private var isDryRun: Bool = false
     private var acceptsDamage: Bool = false
     private var warnings: [String] = []
 
     package init(
-        loop: ControlEnvironment, controller: ControllerClient,
+        from location: String, loop: ControlEnvironment, controller: ControllerClient,
         completion: @escaping (Result<RestorePlan?, MetadataError>) -> Void
-    ) {
+    ) throws(MetadataError) {
+        // An interrupted restore continues where it began.
+        let unfinished = loop.image.remote.schedule.restoring.flatMap(loop.image.remote.source)
+        finder = try PointFinder(at: unfinished.map { $0.url ?? "" } ?? location, loop: loop) {
+            completion(.failure($0))
+        }
         (self.loop, self.controller, self.completion) = (loop, controller, completion)
     }
 
-    private var steps: BucketSteps {
-        BucketSteps(io: loop.remote) { self.fail(.kafkaStorageError, "Cannot use the object store: \($0)") }
-    }
+    private var steps: BucketSteps { finder.steps }
 
     private func fail(_ code: ErrorCode, _ message: String) {
         completion(.failure(MetadataError(code, message)))
     }
 
-    /// - Parameter history: nil if the location has only one.
+    /// - Parameters:
+    ///   - history: nil if the location has only one.
+    ///   - time: nil for the newest point.
     @_optimize(none)
-    package func restore(from location: String, history: UUID128?, isDryRun: Bool, acceptsDamage: Bool) {
-        self.acceptsDamage = acceptsDamage
-        do { try loop.image.require(.tieredStorage) } catch { return completion(.failure(error)) }
-        guard loop.configs.remote.isEnabled else {
-            return fail(.invalidConfig, "Tiered storage is disabled: \(ObjectError.noStore).")
-        }
-        (url, self.isDryRun) = (
-            location.split(separator: "/") == loop.configs.remote.url.split(separator: "/") ? nil : location,
-            isDryRun
-        )
+    package func restore(history: UUID128?, at time: Timestamp?, isDryRun: Bool, acceptsDamage: Bool) {
+        (self.time, self.isDryRun, self.acceptsDamage) = (time, isDryRun, acceptsDamage)
+        finder.skipsCorruptPoints = acceptsDamage || time != nil
         let unfinished = loop.image.remote.schedule.restoring.flatMap(loop.image.remote.source)
         if let source = unfinished, let name = source.point, history ?? source.history == source.history {
-            url = source.url
-            return steps.point(BucketLayout(source.history).points + name, at: url) {
-                self.audit((source.history, name, $0, $1))
+            return finder.load(name, of: source.history) { [self] found in
+                found.map { audit($0) }
+                    ?? fail(
+                        .resourceNotFound,
+                        "The point of the unfinished restore is gone. Use a new, empty cluster.")
             }
         }
-        steps.send(.listDirectories(prefix: ""), at: url) { [self] listed in
-            var found: [Candidate] = []
-            inSequence(listed.keys.compactMap { UUID128($0) }.filter { $0 == history ?? $0 }[...]) {
-                [self] id, next in
-                newestPoint(of: id) {
-                    if let candidate = $0 { found.append(candidate) }
-                    next()
-                }
-            } then: { [self] in
-                choose(from: found, at: location)
-            }
-        }
-    }
-
-    @_optimize(none)
-    private func newestPoint(of history: UUID128, attempt: Int = 1, then next: @escaping (Candidate?) -> Void)
-    {
-        steps.list(BucketLayout(history).points, at: url) { [self] keys in
-            guard let key = keys.last else { return next(nil) }
-            let retrying =
-                attempt < Self.attemptsMax
-                ? steps.onDataLoss { _ in self.newestPoint(of: history, attempt: attempt + 1, then: next) }
-                : steps
-            retrying.point(key, at: url) { next((history, BucketLayout.fileName(of: key), $0, $1)) }
-        }
-    }
-
-    @_optimize(none)
-    private func choose(from found: [Candidate], at location: String) {
         // On the original, a dry run shows what its own restore point holds.
-        var candidates = found.filter {
-            $0.history != loop.image.history?.id || isDryRun && $0.image.remote.hasLogs
+        finder.choose(history, includesOwn: isDryRun) { [self] newest in
+            guard let time else { return check(newest) }
+            finder.point(of: newest.history, at: time, then: check)
         }
-        candidates.removeAll { old in found.contains { $0.image.remote.source(old.history)?.isOwned == true }
-        }
-        if candidates.contains(where: { !$0.image.topics.isEmpty }) {
-            candidates.removeAll(where: \.image.topics.isEmpty)
-        }
-        guard let only = candidates.first else {
-            if isDryRun, found.contains(where: { $0.history == loop.image.history?.id }) {
-                return fail(
-                    .resourceNotFound,
-                    "The only restore point at \(location) is this cluster's own, and has no records yet.")
-            }
+    }
+
+    @_optimize(none)
+    private func check(_ candidate: StoredPoint) {
+        guard candidate.point.metadataVersion <= loop.image.metadataVersion.rawValue else {
             return fail(
-                .resourceNotFound, "There is no matching restore point of another cluster at \(location).")
+                .unsupportedVersion,
+                "The restore point needs metadata.version \(candidate.point.metadataVersion).")
         }
-        guard candidates.count == 1 else {
-            let now = loop.turn.now.timestamp.milliseconds
-            let lines = candidates.map { candidate in
-                let origin = candidate.image.remote.sources.last.map { ", restored from \($0.history)" } ?? ""
-                return
-                    "\(candidate.history) (cluster \(candidate.point.clusterID), changed \((now - candidate.point.time.milliseconds) / 1000) s ago\(origin))"
-            }
-            return fail(
-                .invalidRequest,
-                "Several clusters have restore points there. Choose one with --history: \(lines.joined(separator: "; "))."
-            )
-        }
-        guard only.point.metadataVersion <= loop.image.metadataVersion.rawValue else {
-            return fail(
-                .unsupportedVersion, "The restore point needs metadata.version \(only.point.metadataVersion)."
-            )
-        }
-        do { try loop.image.checkRestore(from: only.history) } catch {
+        do { try loop.image.checkRestore(from: candidate.history) } catch {
             guard isDryRun else { return completion(.failure(error)) }
             warnings.append(error.message)
         }
-        isDryRun ? audit(only) : lease(only, attempt: 1)
+        requireUnexpired(candidate) { [self] in isDryRun ? audit(candidate) : lease(candidate, attempt: 1) }
+    }
+
+    private func requireUnexpired(_ candidate: StoredPoint, then next: @escaping () -> Void) {
+        guard time != nil, !acceptsDamage else { return next() }
+        finder.isExpired(candidate) { [self] in $0 ? completion(.failure(PointFinder.expiredError)) : next() }
     }
 
     /// The original looks for leases after it has written a newer point, so one on the newest is in time.
     @_optimize(none)
-    private func lease(_ candidate: Candidate, attempt: Int) {
+    private func lease(_ candidate: StoredPoint, attempt: Int) {
         let renewal = Lease(point: candidate.name, holder: loop.image.history?.id ?? .zero).renewal(
             in: candidate.history, on: loop)
-        loop.remote.send(renewal, at: url) { [self] result in
+        loop.remote.send(renewal, at: finder.url) { [self] result in
             if case .failure(let error) = result {
                 guard error.reason == .refused else { return steps.fail(.store(error)) }
                 warnings.append(
@@ -141,70 +94,113 @@ package final class ClusterRestore {
                 )
                 return audit(candidate)
             }
-            steps.list(BucketLayout(candidate.history).points, at: url) { [self] keys in
-                if keys.last.map(BucketLayout.fileName) == candidate.name { return audit(candidate) }
-                newestPoint(of: candidate.history) { [self] newer in
-                    guard let newer, attempt < Self.attemptsMax else {
-                        return fail(.requestTimedOut, "The restore point keeps changing. Try again.")
+            if time != nil { return requireUnexpired(candidate) { [self] in audit(candidate) } }
+            finder.newest(of: candidate.history) { [self] newer in
+                if newer?.name == candidate.name { return audit(candidate) }
+                guard let newer, attempt < PointFinder.attemptsMax else {
+                    return fail(.requestTimedOut, "The restore point keeps changing. Try again.")
+                }
+                lease(newer, attempt: attempt + 1)
+            }
+        }
+    }
+
+    @_optimize(none)
+    private func audit(_ stored: StoredPoint, attempt: Int = 1) {
+        finder.locateAncestors(of: stored) { [self] candidate in
+            RestorePointAudit(of: candidate, steps) { [self] findings in
+                if findings.isEmpty { return plan(candidate) }
+                guard isDryRun, time == nil else { return report(findings, of: candidate) }
+                // A dry run has no lease, so the original may have moved on.
+                finder.newest(of: candidate.history) { [self] newer in
+                    guard let newer, newer.name != candidate.name, attempt < PointFinder.attemptsMax else {
+                        return report(findings, of: candidate)
                     }
-                    lease(newer, attempt: attempt + 1)
+                    audit(newer, attempt: attempt + 1)
                 }
-            }
+            }.advance()
         }
     }
 
+    /// Audits the few points before `candidate`, newest first, while `body` returns true.
     @_optimize(none)
-    private func audit(_ candidate: Candidate, attempt: Int = 1) {
-        let source = RemoteSource(history: candidate.history, url: url, point: candidate.name)
-        RestorePointAudit(of: candidate.image.remote, in: source.withAncestors(in: candidate.image), steps) {
-            [self] findings in
-            if findings.isEmpty { return plan(candidate) }
-            guard isDryRun else { return report(findings, of: candidate) }
-            // A dry run has no lease, so the original may have moved on.
-            newestPoint(of: candidate.history) { [self] newer in
-                guard let newer, newer.name != candidate.name, attempt < Self.attemptsMax else {
-                    return report(findings, of: candidate)
+    private func auditEarlier(
+        than candidate: StoredPoint, only keys: [TopicIDPartition]?,
+        _ body: @escaping (StoredPoint, RestorePointAudit.Findings) -> Bool,
+        then next: @escaping () -> Void
+    ) {
+        var count = 0
+        finder.skipsCorruptPoints = true
+        finder.forEach(
+            of: candidate.history,
+            { [self] stored, proceed in
+                guard stored.name < candidate.name else { return proceed() }
+                count += 1
+                finder.locateAncestors(of: stored) { [self] earlier in
+                    RestorePointAudit(of: earlier, only: keys, steps) {
+                        body(earlier, $0) && count < Self.fallbacksMax ? proceed() : next()
+                    }.advance()
                 }
-                audit(newer, attempt: attempt + 1)
-            }
-        }.advance()
+            }, then: next)
     }
 
     @_optimize(none)
-    private func report(_ findings: RestorePointAudit.Findings, of candidate: Candidate) {
-        var (candidate, lines) = (candidate, [String]())
-        for (key, damage) in findings.sorted(by: { $0.key < $1.key }) {
-            let name = "\(candidate.image.topic(key.topic)?.name ?? "")-\(key.partition)"
-            lines.append(
-                "\(name) loses \(damage.losesAll ? "all" : "some of") its records: \(damage.reason).")
-            guard damage.losesAll, let end = candidate.image.remote[key]?.requiredEnd else { continue }
-            candidate.image.replay(
-                .remote(.log(key, RemoteLogState(start: end))), at: candidate.image.lastOffset + 1)
+    private func report(_ findings: RestorePointAudit.Findings, of candidate: StoredPoint) {
+        func line(_ key: TopicIDPartition) -> String {
+            "\(candidate.name(of: key)) loses \(findings[key]!.losesAll ? "all" : "some of") its records: \(findings[key]!.reason)."
         }
+        let damaged = findings.keys.sorted()
         guard acceptsDamage else {
-            return fail(
-                .kafkaStorageError,
-                "The restore point is incomplete. \(lines[0]) Partitions affected: \(lines.count). Put the objects back, or restore the rest with --force. '--force --dry-run' lists the losses."
-            )
+            var hint = ""
+            return auditEarlier(than: candidate, only: nil) { earlier, findings in
+                let ageS = (candidate.point.time.milliseconds - earlier.point.time.milliseconds + 999) / 1000
+                if findings.isEmpty {
+                    hint =
+                        " The point \(ageS) s before it has all its objects: '--at \(earlier.point.time.milliseconds) --force'."
+                }
+                return hint.isEmpty
+            } then: { [self] in
+                fail(
+                    .kafkaStorageError,
+                    "The restore point is incomplete. \(line(damaged[0])) Partitions affected: \(damaged.count). Put the objects back, or restore the rest with --force. '--force --dry-run' lists the losses.\(hint)"
+                )
+            }
         }
-        warnings += lines
-        plan(candidate)
+        var (patched, lost) = (candidate, damaged.filter { findings[$0]!.losesAll })
+        func replace(_ key: TopicIDPartition, with log: RemoteLogState) {
+            let newest = candidate.image.remote[key] ?? log
+            patched.image.replay(
+                .remote(.log(key, log.trimmed(to: newest.start).extended(to: newest.requiredEnd))),
+                at: patched.image.lastOffset + 1)
+        }
+        auditEarlier(than: candidate, only: lost) { [self] earlier, damage in
+            lost.removeAll { key in
+                guard let log = earlier.image.remote[key], log.manifest != nil, damage[key]?.losesAll != true
+                else { return false }
+                replace(key, with: log)
+                warnings.append(
+                    "\(candidate.name(of: key)) is restored from an earlier point, and loses its records from offset \(log.end) on, which can split transactions: \(findings[key]!.reason)."
+                )
+                return true
+            }
+            return !lost.isEmpty
+        } then: { [self] in
+            for key in lost { replace(key, with: RemoteLogState()) }
+            warnings += damaged.filter { !findings[$0]!.losesAll || lost.contains($0) }.map(line)
+            plan(patched)
+        }
     }
 
     @_optimize(none)
-    private func plan(_ candidate: Candidate) {
-        let source = RemoteSource(history: candidate.history, url: url, point: candidate.name)
+    private func plan(_ candidate: StoredPoint) {
         let callback = LoopCallback<(Coordination, Int64)>(on: .control) { [self] znodes in
             steps.run { [configs = loop.effectiveConfigs] _ in
-                Result {
-                    try RestorePlan(
-                        candidate.point, candidate.image, from: source, into: configs, znodes: znodes)
-                }
+                Result { try RestorePlan(candidate, into: configs, znodes: znodes) }
             } then: { [self] result in
                 switch result {
                 case .failure(let error): fail(.invalidRequest, "The znodes cannot be restored: \(error)")
                 case .success(var plan):
-                    plan.warnings += warnings
+                    plan.warnings += Set(finder.warnings).sorted() + warnings
                     isDryRun ? completion(.success(plan)) : apply(plan)
                 }
             }

@@ -1,35 +1,8 @@
-import CommitLog
 import Loops
 import Metadata
 import Ports
 import RemoteLog
 import Vocabulary
-
-/// Asks a cluster to keep the objects of one of its restore points. The object holds the time at which it expires.
-struct Lease {
-    let point: String
-    let holder: UUID128
-
-    func renewal(in history: UUID128, on loop: ControlEnvironment) -> ObjectRequest.Operation {
-        .put("\(BucketLayout(history).leases)\(point).\(holder)", Self.contents(on: loop))
-    }
-
-    fileprivate static func contents(on loop: ControlEnvironment) -> [UInt8] {
-        ChecksummedFile.encode {
-            $0.put(zigzag: loop.turn.now.timestamp.milliseconds + loop.configs.remote.leaseMs)
-        }
-    }
-
-    /// A corrupt lease does not expire.
-    static func expiry(in bytes: [UInt8]) -> Timestamp {
-        Timestamp(milliseconds: ChecksummedFile.decode(bytes) { try $0.zigzag64() } ?? .max)
-    }
-
-    static func parse(key: String) -> Lease? {
-        let parts = BucketLayout.fileName(of: key).split(separator: ".").map(String.init)
-        return parts.count == 2 ? UUID128(parts[1]).map { Lease(point: parts[0], holder: $0) } : nil
-    }
-}
 
 /// Renews the cluster's heartbeat, and a restored cluster's leases until it owns its sources.
 final class LeaseKeeper {
@@ -56,7 +29,7 @@ final class LeaseKeeper {
 
     @_optimize(none)
     func renewIfDue() {
-        for source in loop.image.remote.sources where !source.isOwned {
+        for source in loop.image.remote.sources.map(loop.broker.remote.located) where !source.isOwned {
             guard let point = source.point, let own = loop.image.history?.id,
                 isDue(renewedAt[source.history])
             else { continue }

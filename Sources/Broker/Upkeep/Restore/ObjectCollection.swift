@@ -4,18 +4,22 @@ import Ports
 import RemoteLog
 import Vocabulary
 
-/// Deletes the objects that are older than a restore point, unless it or a leased one refers to them. Later manifests
-/// cannot refer to them either: see `ObjectName`. Older points go last, so an interrupted collection is repeated.
+/// Deletes the objects that are older than the oldest restore point that stays, unless it or a leased one refers to them.
+/// Later manifests cannot refer to them either: see `ObjectName`. Older points go last, so an interrupted collection is repeated.
 final class ObjectCollection {
     /// The lease that expires first, if there is any.
     typealias Outcome = Result<(holder: UUID128, expiry: Timestamp)?, RemoteError>
 
     private static let concurrency: Int = 8
     /// Once in so many points a changed partition is listed in full, for objects that a deposed leader wrote late.
-    private static let fullSweepEvery: UInt64 = 256
+    private static let fullSweepEvery: UInt64 = 255
 
     private unowned let loop: ControlEnvironment
-    private let point: RestoreSchedule.Point
+    private let point: (name: String, id: Int64)
+    /// The older points that may go.
+    private let expired: Set<String>
+    /// The later points that stay.
+    private let later: [PointRetention.Summary]
     private let history: UUID128
     /// Named after the store's marker, so that it does not count in a bucket that was reset meanwhile.
     private let sweptKey: String
@@ -23,6 +27,10 @@ final class ObjectCollection {
     /// This cluster's history, and those that it has taken over.
     private var owned: [RemoteSource] = []
     private var image: ClusterImage = ClusterImage()
+    /// Their uploads may have begun before the point.
+    private var behind: Set<TopicIDPartition> = []
+    /// Manifests whose successors have only one more segment. They are deleted together.
+    private var superseded: [String] = []
     /// The oldest point that goes. Only what has changed since then is examined.
     private var previous: RemoteImage?
     private var leased: [RemoteImage] = []
@@ -33,10 +41,12 @@ final class ObjectCollection {
     private var skipReason: RemoteError?
 
     init(
-        upTo point: RestoreSchedule.Point, of history: UUID128, loop: ControlEnvironment,
+        upTo name: String, expired: Set<String>, later: [PointRetention.Summary], of history: UUID128,
+        loop: ControlEnvironment,
         completion: @escaping (Outcome) -> Void
     ) {
-        (self.point, self.history, self.loop, self.completion) = (point, history, loop, completion)
+        (point, self.expired, self.later) = ((name, BucketLayout.offset(in: name) ?? 0), expired, later)
+        (self.history, self.loop, self.completion) = (history, loop, completion)
         sweptKey =
             BucketLayout(history).swept + "-" + String(loop.image.remote.schedule.marker ?? 0, radix: 16)
     }
@@ -45,11 +55,11 @@ final class ObjectCollection {
 
     @_optimize(none)
     func start() {
-        steps.point(BucketLayout(history).points + point.name) { [self] _, found in
-            image = found
+        steps.point(BucketLayout(history).points + point.name) { [self] stored, found in
+            (image, behind) = (found, Set(stored.behind.keys))
             owned =
                 [RemoteSource(history: history, url: nil, point: nil)]
-                + found.remote.sources.filter(\.isOwned)
+                + found.remote.sources.filter(\.isOwned).map(loop.broker.remote.located)
             inSequence(owned.dropFirst(), dropIfRetired) { [self] in
                 inSequence(owned.dropFirst(), dropIfShared) { [self] in
                     inSequence(owned[...], readPoints) { [self] in
@@ -98,26 +108,25 @@ final class ObjectCollection {
     @_optimize(none)
     private func readPoints(of source: RemoteSource, then next: @escaping () -> Void) {
         let (layout, isOwn) = (BucketLayout(source.history), source.history == history)
-        let isOlder = { [point] (key: String) in
-            BucketLayout.offset(in: key).map { !isOwn || $0 < point.id } ?? false
-        }
         readLeases(of: source) { [self] kept in
-            steps.list(layout.points, at: source.url, where: { isOlder($0) && !kept.contains($0) }) {
-                [self] points in
-                let used = point.parts.map(layout.key)
-                steps.list(layout.parts, at: source.url, where: { isOlder($0) && !used.contains($0) }) {
-                    [self] parts in
+            let isUnused = { [expired] (key: String) in
+                BucketLayout.offset(in: key) != nil && !kept.contains(key)
+                    && (!isOwn || expired.contains(BucketLayout.fileName(of: key)))
+            }
+            steps.list(layout.points, at: source.url, where: isUnused) { [self] points in
+                guard !isOwn else {
+                    obsolete.append((points.reversed(), nil))
+                    return readPrevious(points.first, then: next)
+                }
+                steps.list(layout.parts, at: source.url) { [self] parts in
                     obsolete.append((parts + points.reversed(), source.url))
-                    guard let oldest = points.first else { return next() }
+                    if points.isEmpty { return next() }
                     // A history that was just taken over needs a full sweep.
                     previous = nil
-                    guard isOwn else {
-                        // Without its marker, an original that returns stops uploading, and keeps its local records.
-                        return steps.list(layout.cluster, at: source.url, where: { _ in true }) { [self] in
-                            steps.delete($0[...], at: source.url, then: next)
-                        }
+                    // Without its marker, an original that returns stops uploading, and keeps its local records.
+                    steps.list(layout.cluster, at: source.url, where: { _ in true }) { [self] in
+                        steps.delete($0[...], at: source.url, then: next)
                     }
-                    readPrevious(oldest, then: next)
                 }
             }
         }
@@ -125,10 +134,14 @@ final class ObjectCollection {
 
     /// The oldest point is the one of the last collection, unless none has ever completed.
     @_optimize(none)
-    private func readPrevious(_ oldest: String, then next: @escaping () -> Void) {
+    private func readPrevious(_ oldest: String?, then next: @escaping () -> Void) {
         let layout = BucketLayout(history)
         steps.list(layout.cluster, at: nil, where: { [sweptKey] in $0 == sweptKey }) { [self] keys in
             if keys.isEmpty { return next() }
+            guard let oldest else {
+                previous = image.remote
+                return next()
+            }
             steps.onDataLoss { _ in next() }.point(oldest) { [self] _, found in
                 previous = found.remote
                 next()
@@ -140,34 +153,18 @@ final class ObjectCollection {
     @_optimize(none)
     private func readLeases(of source: RemoteSource, then next: @escaping ([String]) -> Void) {
         let layout = BucketLayout(source.history)
-        var kept: [String] = []
-        steps.list(layout.leases, at: source.url) { [self] keys in
-            inSequence(keys[...]) { [self] key, proceed in
-                steps.send(.get(key, nil), at: source.url) { [self] response in
-                    guard let lease = Lease.parse(key: key), !Canary.ignoresLeases.isChosen else {
-                        return proceed()
-                    }
-                    let expiry = Lease.expiry(in: response.bytes)
-                    guard expiry >= loop.turn.now.expiryTime,
-                        !owned.contains(where: { $0.history == lease.holder })
-                    else {
-                        return steps.delete([key], at: source.url, then: proceed)
-                    }
-                    if expiry <= firstLease?.expiry ?? expiry { firstLease = (lease.holder, expiry) }
-                    kept.append(layout.points + lease.point)
-                    steps.onDataLoss { [self] error in
-                        if case .store(let cause) = error, cause.reason == .notFound {
-                            proceed()
-                        } else {
-                            steps.fail(error)
-                        }
-                    }.point(layout.points + lease.point, at: source.url) { [self] _, found in
-                        leased.append(found.remote)
-                        proceed()
-                    }
+        Lease.readAll(of: source, replaced: owned.map(\.history), on: loop, steps) { [self] leases in
+            inSequence(leases[...]) { [self] entry, proceed in
+                if entry.expiry <= firstLease?.expiry ?? entry.expiry {
+                    firstLease = (entry.lease.holder, entry.expiry)
+                }
+                steps.onNotFound(proceed).point(layout.points + entry.lease.point, at: source.url) {
+                    [self] _, found in
+                    leased.append(found.remote)
+                    proceed()
                 }
             } then: {
-                next(kept)
+                next(leases.map { layout.points + $0.lease.point })
             }
         }
     }
@@ -204,15 +201,11 @@ final class ObjectCollection {
     private func sweepPartitions() {
         // A first manifest that came after the point is left to the next one.
         let keys = partitions.sorted().filter {
-            image.remote[$0]?.manifest != nil || loop.image.remote[$0]?.manifest == nil
+            image.remote[$0]?.manifest != nil
+                || loop.image.remote[$0]?.manifest == nil && !behind.contains($0)
         }
-        var runningCount = Self.concurrency
-        for lane in 0..<Self.concurrency {
-            inSequence(
-                keys[keys.count * lane / Self.concurrency..<keys.count * (lane + 1) / Self.concurrency], sweep
-            ) { [self] in
-                runningCount -= 1
-                guard runningCount == 0 else { return }
+        inLanes(keys, count: Self.concurrency, sweep) { [self] in
+            steps.delete(superseded[...]) { [self] in
                 inSequence(
                     obsolete[...],
                     { [self] in
@@ -240,9 +233,11 @@ final class ObjectCollection {
         guard completion != nil else { return }
         let manifest = image.remote[key]?.manifest
         let isFull = manifest.map { $0.name.nonce % Self.fullSweepEvery == 0 } ?? true
+        let others =
+            leased.compactMap { $0[key]?.manifest }
+            + later.manifests(of: key, olderThan: manifest, in: history)
         let sweep = PartitionSweep(
-            partition: key, manifest: manifest, leased: leased.compactMap { $0[key]?.manifest },
-            pointID: point.id, owned: owned)
+            partition: key, manifest: manifest, others: others, pointID: point.id, owned: owned)
         let skipping = steps.onDataLoss { [self] error in
             skipReason = error
             loop.log(
@@ -256,7 +251,26 @@ final class ObjectCollection {
         guard !isFull, let old = previous?[key]?.manifest else {
             return sweep.run(since: nil, skipping, then: next)
         }
+        if manifest?.directlyFollows(old) == true, old.name.history == history {
+            if !others.contains(where: { $0.name == old.name }) {
+                superseded.append(BucketLayout.key(old.name, .manifest, of: key))
+            }
+            return next()
+        }
         sweep.run(
             since: old, steps.onDataLoss { _ in sweep.run(since: nil, skipping, then: next) }, then: next)
+    }
+}
+
+extension [PointRetention.Summary] {
+    /// The manifests that these points carry over from before `manifest`.
+    func manifests(
+        of key: TopicIDPartition, olderThan manifest: RemoteLogState.Manifest?, in history: UUID128
+    ) -> [RemoteLogState.Manifest] {
+        var seen: Set<ObjectName> = []
+        return compactMap { $0.carried[key] }.filter {
+            $0.metadataOffset(in: history) < manifest?.metadataOffset(in: history) ?? .max
+                && seen.insert($0.name).inserted
+        }
     }
 }

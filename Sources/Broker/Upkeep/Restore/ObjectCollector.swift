@@ -3,21 +3,22 @@ import Metadata
 import RemoteLog
 import Vocabulary
 
-/// Starts an `ObjectCollection` after each restore point.
+/// Runs the `PointExpiry` after each restore point, and when a point or a lease expires.
 final class ObjectCollector {
     private let loop: ControlEnvironment
     private let controller: ControllerClient
-    /// The next point to collect up to. Its wait lets reads of older manifests end.
-    private var next: (point: RestoreSchedule.Point, due: Instant)?
-    /// Set while the last collection had to leave objects for a lease.
-    private var leased: (id: Int64, until: Timestamp)?
+    private let expiry: PointExpiry
+    /// With the next point to collect up to. Its wait lets reads of older manifests end.
+    private var next: (schedule: RestoreSchedule, due: Instant)?
+    /// Set while the last collection had to leave objects for a lease or an older point.
+    private var resting: (id: Int64, retentionMs: Int64, until: Timestamp)?
     private var failures: (count: Int, reason: String) = (0, "")
     private var isRunning: Bool = false
     private var failureLine: RepeatedLine = RepeatedLine()
     private var leaseLine: RepeatedLine = RepeatedLine()
 
     init(loop: ControlEnvironment, controller: ControllerClient) {
-        (self.loop, self.controller) = (loop, controller)
+        (self.loop, self.controller, expiry) = (loop, controller, PointExpiry(loop: loop))
     }
 
     /// Why unused objects stay, unless a single failure or a drill's lease is the reason.
@@ -35,37 +36,49 @@ final class ObjectCollector {
         guard !isRunning, !schedule.isCollected, !schedule.isForked, let newest = schedule.newest,
             let history = loop.image.history
         else { return }
-        if let leased, leased.id == newest.id, loop.turn.now.expiryTime <= leased.until { return }
-        let (point, due) =
-            next ?? (newest, loop.now.adding(milliseconds: 2 * loop.configs.remote.taskIntervalMs))
-        next = loop.now < due ? (point, due) : nil
-        guard next == nil else { return }
+        let retentionMs = loop.configs.remote.pointRetentionMs
+        if let resting, resting.id == newest.id, resting.retentionMs == retentionMs,
+            loop.turn.now.expiryTime <= resting.until
+        {
+            return
+        }
+        let (collected, due) =
+            next ?? (schedule, loop.now.adding(milliseconds: 2 * loop.configs.remote.taskIntervalMs))
+        next = loop.now < due ? (collected, due) : nil
+        guard next == nil, let id = collected.newest?.id else { return }
         isRunning = true
-        ObjectCollection(upTo: point, of: history.id, loop: loop) { [unowned self] result in
-            if case .failure(let error) = result {
-                failures = (failures.count + 1, "\(error)")
-            } else {
-                failures.count = 0
-            }
+        expiry.run(collected, of: history.id) { [unowned self] result in
             switch result {
-            case .success(nil):
-                return controller.submit(.remote(.collected(id: point.id))) { [unowned self] _ in
-                    isRunning = false
+            case .success(let outcome):
+                failures.count = 0
+                guard outcome.lease != nil || outcome.keepsOlderPoints else {
+                    return controller.submit(.remote(.collected(id: id))) { [unowned self] _ in
+                        isRunning = false
+                    }
                 }
-            case .success(let (holder, expiry)?):
-                leased = (point.id, expiry)
-                if leaseLine.occurred(at: loop.now) != nil {
+                // A holder may release its lease early.
+                let recheck = outcome.lease.map {
+                    min(
+                        $0.expiry.milliseconds,
+                        loop.turn.now.expiryTime.milliseconds + loop.configs.remote.uploadIntervalMs)
+                }
+                resting = (
+                    id, retentionMs,
+                    Timestamp(milliseconds: min(recheck ?? .max, outcome.nextExpiry?.milliseconds ?? .max))
+                )
+                if let lease = outcome.lease, leaseLine.occurred(at: loop.now) != nil {
                     loop.log(
                         .info,
-                        "A restored cluster holds a lease; the objects of its restore point stay in the bucket.",
-                        [("history", "\(holder)"), ("until", "\(expiry)")])
+                        "A restore holds a lease; the objects of its restore point stay in the bucket.",
+                        [("holder", "\(lease.holder)"), ("until", "\(lease.expiry)")])
                 }
             case .failure(let error):
+                failures = (failures.count + 1, "\(error)")
                 if failureLine.occurred(at: loop.now) != nil {
                     loop.log(.warning, "Cannot delete unused objects.", [("reason", "\(error)")])
                 }
             }
             isRunning = false
-        }.start()
+        }
     }
 }

@@ -1,4 +1,5 @@
 import Metadata
+import Ports
 import RemoteLog
 import Vocabulary
 
@@ -7,20 +8,26 @@ struct PartitionSweep {
     let partition: TopicIDPartition
     /// The point's.
     let manifest: RemoteLogState.Manifest?
-    let leased: [RemoteLogState.Manifest]
+    /// Those of other points that stay, and may use objects that are older than `manifest`.
+    let others: [RemoteLogState.Manifest]
     let pointID: Int64
     /// The first is this cluster's own history.
     let owned: [RemoteSource]
+    /// Objects up to this metadata offset belong to earlier points that stay.
+    var floor: Int64?
 
-    /// - Parameter old: the manifest of the last sweep. With it, the cost depends only on what has changed.
+    private var history: UUID128 { owned[0].history }
+
+    /// - Parameter old: the manifest of an earlier point. With it, the cost depends only on what has changed.
     @_optimize(none)
     func run(since old: RemoteLogState.Manifest?, _ steps: BucketSteps, then next: @escaping () -> Void) {
         // A nonce that two objects share only keeps an unused one.
         var used: Set<UInt64> = []
         var dropped: [UUID128: [String]] = [:]
         var roots = ArraySlice(
-            leased.map { ($0, RemoteLogState.Manifest?.none) } + (manifest.map { [($0, old)] } ?? []))
+            others.map { ($0, RemoteLogState.Manifest?.none) } + (manifest.map { [($0, old)] } ?? []))
         var walk = ManifestWalk()
+        let last = manifest?.metadataOffset(in: history) ?? pointID - 1
         steps.run { objects throws(RemoteError) in
             func index(_ pointer: RemoteLogState.Manifest) -> RemoteIndex {
                 RemoteIndex(partition, pointer, objects)
@@ -29,9 +36,10 @@ struct PartitionSweep {
                 try walk.run(index(root), except: other.map(index)) { name, _ in used.insert(name.nonce) }
                 (roots, walk) = (roots.dropFirst(), ManifestWalk())
             }
-            guard let old else { return }
+            guard let old, floor == nil else { return }
             try walk.run(index(old), except: manifest.map(index)) { name, kind in
-                if !used.contains(name.nonce) {
+                // A partial point can go back to an older manifest than that of a failed attempt before it.
+                if !used.contains(name.nonce), name.history != history || name.metadataOffset <= last {
                     dropped[name.history, default: []].append(BucketLayout.key(name, kind, of: partition))
                 }
             }
@@ -40,7 +48,12 @@ struct PartitionSweep {
                 owned[...],
                 { source, proceed in
                     steps.delete(dropped[source.history, default: []][...], at: source.url) {
-                        deleteUnlisted(in: source, since: old, except: used, steps, then: proceed)
+                        let isOwn = source.history == history
+                        guard isOwn || old == nil else { return proceed() }
+                        let after = floor ?? old?.metadataOffset(in: history)
+                        deleteUnlisted(
+                            in: source, after: after, upTo: isOwn ? last : .max, except: used, steps,
+                            then: proceed)
                     }
                 }, then: next)
         }
@@ -49,26 +62,38 @@ struct PartitionSweep {
     /// The manifests between the two points, and the objects of failed uploads.
     @_optimize(none)
     private func deleteUnlisted(
-        in source: RemoteSource, since old: RemoteLogState.Manifest?, except used: Set<UInt64>,
+        in source: RemoteSource, after: Int64?, upTo last: Int64, except used: Set<UInt64>,
         _ steps: BucketSteps, then next: @escaping () -> Void
     ) {
-        let (prefix, isOwn) = (
-            BucketLayout(source.history).prefix(of: partition), source.history == owned[0].history
-        )
-        func offset(of manifest: RemoteLogState.Manifest) -> Int64 {
-            manifest.name.history == source.history ? manifest.name.metadataOffset : -1
+        let prefix = BucketLayout(source.history).prefix(of: partition)
+        steps.send(.list(prefix: prefix, after: after.map { prefix + sortableText($0 + 1) }), at: source.url)
+        { page in
+            deleteUnlisted(page, in: source, upTo: last, except: used, steps, then: next)
         }
-        guard isOwn || old == nil else { return next() }
-        let last = isOwn ? manifest.map(offset) ?? pointID - 1 : .max
-        steps.forEachPage(
-            prefix, after: old.map { prefix + sortableText(offset(of: $0) + 1) }, at: source.url,
-            { keys, proceed in
-                let unused = keys.filter { key in
-                    guard let offset = BucketLayout.offset(in: key), let nonce = BucketLayout.nonce(in: key)
-                    else { return false }
-                    return offset <= last && !used.contains(nonce)
-                }
-                steps.delete(unused[...], at: source.url, then: proceed)
-            }, then: next)
+    }
+
+    @_optimize(none)
+    private func deleteUnlisted(
+        _ page: ObjectResponse, in source: RemoteSource, upTo last: Int64, except used: Set<UInt64>,
+        _ steps: BucketSteps, then next: @escaping () -> Void
+    ) {
+        let unused = page.keys.filter { key in
+            guard let offset = BucketLayout.offset(in: key), let nonce = BucketLayout.nonce(in: key) else {
+                return false
+            }
+            return offset <= last && !used.contains(nonce)
+        }
+        steps.delete(unused[...], at: source.url) {
+            // Keys are in the order of their offsets.
+            guard page.hasMore, let after = page.keys.last, BucketLayout.offset(in: after) ?? 0 <= last else {
+                return next()
+            }
+            steps.send(
+                .list(prefix: BucketLayout(source.history).prefix(of: partition), after: after),
+                at: source.url
+            ) {
+                deleteUnlisted($0, in: source, upTo: last, except: used, steps, then: next)
+            }
+        }
     }
 }

@@ -30,12 +30,12 @@ package struct RestorePlan {
     private(set) var znodeSteps: [ImportStep] = []
 
     @_optimize(none)
-    init(
-        _ point: RestorePoint, _ image: ClusterImage, from source: RemoteSource,
-        into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64)
-    ) throws {
-        (clusterID, history, time) = (point.clusterID, source.history, point.time)
-        add(source.withAncestors(in: image).map { .remote(.source($0)) })
+    init(_ stored: StoredPoint, into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64)) throws {
+        let (point, image) = (stored.point, stored.image)
+        (clusterID, history, time, warnings) = (
+            point.clusterID, stored.history, point.time, stored.warnings()
+        )
+        add(stored.sources.map { .remote(.source($0)) })
         add([
             .producerIDsAllocated(
                 to: .none, epoch: -1,
@@ -58,9 +58,7 @@ package struct RestorePlan {
         }
         let configs = EffectiveConfigs(
             image: defaults, broker: target.broker, staticProperties: target.staticProperties)
-        let pinned = point.defaults.filter {
-            configs.topic("", $0).value != $1
-        }
+        let pinned = stored.defaults(differingFrom: configs)
         warnings += pinned.map {
             "The original's default \($0)=\($1) differs from this cluster's, and is set on the topics that used it."
         }
@@ -98,7 +96,9 @@ package struct RestorePlan {
                 records.append(.remote(.log(key, log)))
                 bytes += log.manifest?.byteCount ?? 0
                 if log.manifest == nil, log.start.value >= RestorePoint.unknownEnd { hasUnknownEnd = true }
-                skipped += log.manifest.map { log.restoredEnd - $0.end - $0.openTransactions } ?? 0
+                if configs["remote.log.copy.disable"] != nil {
+                    skipped += log.manifest.map { log.restoredEnd - $0.end - $0.openTransactions } ?? 0
+                }
             }
             records.append(.partitionCreated(key, state))
             factor = max(factor, state.replicas.count)
@@ -143,13 +143,5 @@ package struct RestorePlan {
         if plan.changesNothing { return }
         try plan.forEachStep { znodeSteps.append($0) }
         znodeSteps.append(plan.publication)
-    }
-}
-
-extension RemoteSource {
-    /// The sources of a cluster that is restored from this one, whose restore point is `image`.
-    func withAncestors(in image: ClusterImage) -> [RemoteSource] {
-        image.remote.sources.map { RemoteSource(history: $0.history, url: $0.url ?? url, point: $0.point) }
-            + [self]
     }
 }

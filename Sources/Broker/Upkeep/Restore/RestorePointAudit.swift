@@ -25,11 +25,11 @@ final class RestorePointAudit {
     private var findings: Findings = [:]
 
     init(
-        of logs: RemoteImage, in sources: [RemoteSource], _ steps: BucketSteps,
+        of stored: StoredPoint, only keys: [TopicIDPartition]? = nil, _ steps: BucketSteps,
         completion: @escaping (Findings) -> Void
     ) {
-        (self.logs, self.sources, outer, self.completion) = (logs, sources, steps, completion)
-        remaining = logs.uploadedPartitions[...]
+        (logs, sources, outer, self.completion) = (stored.image.remote, stored.sources, steps, completion)
+        remaining = (keys ?? stored.image.remote.uploadedPartitions)[...]
     }
 
     private var steps: BucketSteps {

@@ -12,25 +12,34 @@ final class RestorePointCut {
         let id: Int64
         var phase: RestoreSchedule.Phase?
         var logs: [MetadataRecord] = []
-        /// The partitions that still upload, and one until the commits are released.
-        var pendingCount: Int = 1
-        /// Those whose records are in the bucket up to their offsets.
-        var uploaded: Set<TopicIDPartition> = []
+        /// The partitions that still upload, with their offsets.
+        var pending: [TopicIDPartition: Offset] = [:]
+        /// Those that the point does not wait for.
+        var behind: [TopicIDPartition] = []
+        /// The point is so late that it does not fail for a partition that is not ready.
+        let mayBePartial: Bool
         var holdsCommits: Bool = false
+        var hasReleasedCommits: Bool = false
+        var isWritingPart: Bool = false
         var hasFailed: Bool = false
 
-        init(id: Int64) { self.id = id }
+        init(id: Int64, mayBePartial: Bool) { (self.id, self.mayBePartial) = (id, mayBePartial) }
     }
 
     /// For the phases before the upload, which take a few round trips unless a broker is stuck.
     private static let cutMaxMs: Int64 = 5000
     private static let retryMs: Int64 = 200
+    /// A partition is left behind after a quarter of the interval, and at least this.
+    private static let patienceMinMs: Int64 = 2000
+    /// More offsets than a partition commits between its last upload and the loss of its leader. One empty batch covers them.
+    private static let unknownGrowth: Int64 = 1 << 30
 
     private let loop: ControlEnvironment
     private let topics: HostedTopics
     private let controller: ControllerClient
     private let uploader: LogUploader
     private var current: Attempt?
+    private var failingSince: Instant?
 
     init(loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, uploader: LogUploader)
     {
@@ -47,9 +56,19 @@ final class RestorePointCut {
         guard let id = schedule.attempt?.id, let phase = schedule.phase, phase != .writing,
             schedule.pending.contains(loop.nodeID)
         else { return }
-        let attempt = current ?? Attempt(id: id)
+        let attempt = current ?? Attempt(id: id, mayBePartial: mayBePartial(schedule))
         current = attempt
         if attempt.phase != phase, !attempt.hasFailed { enter(phase, of: attempt) }
+    }
+
+    private var patienceMs: Int64 { max(Self.patienceMinMs, loop.configs.remote.uploadIntervalMs / 4) }
+
+    /// Elections and restarts end sooner, and are worth waiting for.
+    private func mayBePartial(_ schedule: RestoreSchedule) -> Bool {
+        failingSince = schedule.problem == nil ? nil : failingSince ?? loop.now
+        return loop.configs.remote.retainsPoints
+            && (schedule.partial != nil
+                || loop.now.milliseconds(since: failingSince ?? loop.now) >= patienceMs)
     }
 
     @_optimize(none)
@@ -73,10 +92,30 @@ final class RestorePointCut {
                 guard !results.contains(false) else {
                     return fail(attempt, "commits could not be held back long enough")
                 }
-                if current === attempt { uploader.uploadCuts() }
-                finishOne(of: attempt)
+                guard current === attempt else { return }
+                attempt.hasReleasedCommits = true
+                uploader.uploadCuts()
+                finishIfUploaded(attempt)
+                guard loop.configs.remote.retainsPoints, !attempt.pending.isEmpty else { return }
+                loop.after(ms: patienceMs) { [unowned self] in
+                    leaveUploadsBehind(attempt)
+                }
             }
         }
+    }
+
+    private func leaveUploadsBehind(_ attempt: Attempt) {
+        guard current === attempt, !attempt.hasFailed, !Canary.waitsForEveryUpload.isChosen else { return }
+        uploader.cancelCuts()
+        for (key, end) in exchange(&attempt.pending, with: [:]) { leaveBehind(key, end: end, attempt) }
+        finishIfUploaded(attempt)
+    }
+
+    /// - Parameter end: no group is beyond this offset.
+    private func leaveBehind(_ key: TopicIDPartition, end: Offset, _ attempt: Attempt) {
+        attempt.behind.append(key)
+        attempt.logs.append(
+            .remote(.log(key, (loop.image.remote[key] ?? RemoteLogState()).restored(at: end))))
     }
 
     /// An application deletes its input once its output and its position are safe. The attempt in progress may lack
@@ -88,8 +127,8 @@ final class RestorePointCut {
             !Canary.trimsDuringRestorePoint.isChosen
         else { return nil }
         return { [unowned self] in
-            guard current === attempt, !attempt.hasFailed, attempt.pendingCount > 0,
-                !attempt.uploaded.contains(partition.key)
+            guard current === attempt, !attempt.hasFailed,
+                !attempt.hasReleasedCommits || attempt.pending[partition.key] != nil
             else { return false }
             let reason = "DeleteRecords could not wait for the upload of "
             if loop.now >= deadline, loop.image.remote.schedule.problem?.firstRange(of: reason) == nil {
@@ -132,6 +171,16 @@ final class RestorePointCut {
         guard shards.allSatisfy({ $0.replica != nil }) else {
             return fail(attempt, "a transaction coordinator is loading")
         }
+        if let topic = loop.image.topic(named: TopicName.transactionState) {
+            // Its commits may have only some of their markers.
+            for (index, state) in loop.image.partitions.states(of: topic.id).enumerated()
+            where state.leader == .none {
+                guard attempt.mayBePartial else {
+                    return fail(attempt, "\(topic.name)-\(index) has no leader")
+                }
+                attempt.behind.append(TopicIDPartition(topic: topic.id, partition: Int32(index)))
+            }
+        }
         attempt.holdsCommits = true
         askDataLoops(DataMessage.holdCommits) { [unowned self] counts in
             counts.reduce(0, +) == shards.count
@@ -153,14 +202,30 @@ final class RestorePointCut {
                 if config != nil,
                     bounds?.isBehindItsPast != false || topics[topic.id]?.config.log.tiering != config
                 {
-                    return fail(attempt, "the leader of \(topic.name)-\(index) is not ready")
+                    addUnready(index, of: topic, "the leader of \(topic.name)-\(index) is not ready", attempt)
+                } else if let replica {
+                    cut(replica, attempt)
+                } else {
+                    addUnavailable(index, of: topic, attempt)
                 }
-                if let replica { cut(replica, attempt) } else { addUnavailable(index, of: topic, attempt) }
             }
             for (index, state) in loop.image.partitions.states(of: topic.id).enumerated()
-            where state.leader == .none { addUnavailable(index, of: topic, attempt) }
+            where state.leader == .none {
+                config == nil
+                    ? addUnavailable(index, of: topic, attempt)
+                    : addUnready(index, of: topic, "\(topic.name)-\(index) has no leader", attempt)
+            }
         }
+        // A failure in the loop has not cancelled the later cuts.
+        if attempt.hasFailed { uploader.cancelCuts() }
         complete(attempt)
+    }
+
+    private func addUnready(_ index: Int, of topic: TopicState, _ reason: String, _ attempt: Attempt) {
+        guard attempt.mayBePartial, !Canary.waitsForEveryUpload.isChosen else { return fail(attempt, reason) }
+        let key = TopicIDPartition(topic: topic.id, partition: Int32(index))
+        let uploadedEnd = loop.image.remote[key]?.requiredEnd ?? 0
+        leaveBehind(key, end: uploadedEnd + (topic.isInternal ? 0 : Self.unknownGrowth), attempt)
     }
 
     /// An offline partition without tiering must not hold up the others. Its end is unknown.
@@ -179,35 +244,40 @@ final class RestorePointCut {
             if end > 0 { attempt.logs.append(.remote(.log(partition.key, log.restored(at: end)))) }
         }
         end = uploader.cut(partition) { [unowned self] result in
+            guard let end, attempt.pending.removeValue(forKey: partition.key) != nil else { return }
             switch result {
-            case .failure(let error): fail(attempt, error.message)
+            case .failure(let error):
+                guard attempt.mayBePartial, error.code == .kafkaStorageError else {
+                    return fail(attempt, error.message)
+                }
+                leaveBehind(partition.key, end: end, attempt)
             case .success(let log):
-                guard let end, log.manifest?.end ?? end == end else {
+                guard log.manifest?.end ?? end == end else {
                     return fail(attempt, "the upload of \(partition.id) has passed its offset")
                 }
                 add(log, end: end)
-                attempt.uploaded.insert(partition.key)
-                finishOne(of: attempt)
             }
+            finishIfUploaded(attempt)
         }
+        attempt.pending[partition.key] = end
         // The new cluster continues at this offset without the records, so that no group is ahead of the log.
-        if end == nil {
-            add(partition.tier.log ?? RemoteLogState(), end: partition.logEnd)
-        } else {
-            attempt.pendingCount += 1
-        }
+        if end == nil { add(partition.tier.log ?? RemoteLogState(), end: partition.logEnd) }
     }
 
     @_optimize(none)
-    private func finishOne(of attempt: Attempt) {
-        attempt.pendingCount -= 1
-        guard attempt.pendingCount == 0, current === attempt, let history = loop.image.history else { return }
-        if attempt.logs.isEmpty { return complete(attempt) }
+    private func finishIfUploaded(_ attempt: Attempt) {
+        guard attempt.pending.isEmpty, attempt.hasReleasedCommits, !attempt.isWritingPart, !attempt.hasFailed,
+            current === attempt,
+            let history = loop.image.history
+        else { return }
+        attempt.isWritingPart = true
+        if attempt.logs.isEmpty, attempt.behind.isEmpty { return complete(attempt) }
         let steps = BucketSteps(io: loop.remote) { [unowned self] in fail(attempt, "\($0)") }
-        steps.run { [logs = attempt.logs] _ in
+        steps.run { [logs = attempt.logs, behind = attempt.behind] _ in
             var out = FieldWriter()
             out.putVersion()
             out.put(logs.map { $0.encode() }.sorted { $0.lexicographicallyPrecedes($1) }) { $0.put(data: $1) }
+            if !behind.isEmpty { out.put(behind.sorted()) { $1.encode(to: &$0) } }
             return (
                 out.bytes, RestoreSchedule.Part(pointID: attempt.id, digest: UUID128(digestOf: out.bytes))
             )

@@ -140,17 +140,34 @@ final class RestorePointWriter {
             }
         } then: { [unowned self] in
             steps.run { _ throws(RemoteError) in
-                try Self.merge(parts, of: attempt, into: point, image).encode()
-            } then: { [unowned self] bytes in
-                // Before the write, so that a restore never picks a clone's point. After it, because two may write at once.
+                try PointAssembly(parts, of: attempt, image)
+            } then: { [unowned self] assembly in
+                assembly.keepTransactionsWhole(steps) { [unowned self] in
+                    steps.run { _ in
+                        (assembly.fill(point).encode(), assembly.shortfall)
+                    } then: { [unowned self] bytes, shortfall in
+                        put(
+                            bytes, attempt, image, steps,
+                            finish: .finishPoint(id: attempt.id, digest: digest, shortfall))
+                    }
+                }
+            }
+        }
+    }
+
+    @_optimize(none)
+    private func put(
+        _ bytes: [UInt8], _ attempt: RestoreSchedule.Point, _ image: ClusterImage, _ steps: BucketSteps,
+        finish: RemoteCommand
+    ) {
+        // Before the write, so that a restore never picks a clone's point. After it, because two may write at once.
+        checkForks(attempt, image, steps) { [unowned self] in
+            steps.send(.put(BucketLayout(image.history?.id ?? .zero).points + attempt.name, bytes)) {
+                [unowned self] _ in
                 checkForks(attempt, image, steps) { [unowned self] in
-                    steps.send(.put(layout.points + attempt.name, bytes)) { [unowned self] _ in
-                        checkForks(attempt, image, steps) { [unowned self] in
-                            store.verify { [unowned self] in
-                                if let error = $0 { return steps.fail(.store(error)) }
-                                submit(.finishPoint(id: attempt.id, digest: digest), attempt)
-                            }
-                        }
+                    store.verify { [unowned self] in
+                        if let error = $0 { return steps.fail(.store(error)) }
+                        submit(finish, attempt)
                     }
                 }
             }
@@ -170,26 +187,6 @@ final class RestorePointWriter {
                 ? submit(.failPoint(id: attempt.id, reason: Self.forkProblem, isForked: true), attempt)
                 : next()
         }
-    }
-
-    /// Leaves out the topics that were deleted since the offsets were taken, or whose tiering was turned off.
-    private static func merge(
-        _ parts: [[UInt8]], of attempt: RestoreSchedule.Point, into point: RestorePoint, _ image: ClusterImage
-    ) throws(RemoteError) -> RestorePoint {
-        var point = point
-        for (bytes, part) in zip(parts, attempt.parts) {
-            var input = FieldReader(slice: bytes[...])
-            guard UUID128(digestOf: bytes) == part.digest, (try? input.version()) != nil,
-                let records = try? [MetadataRecord](from: &input)
-            else {
-                throw .store(ObjectError(.corrupt, "a broker's part of the restore point is corrupt"))
-            }
-            for case .remote(.log(let key, let log?)) in records where image.partitions[key] != nil {
-                let isKept = TieringConfig.isEnabled(for: image.topic(key.topic)?.name ?? "", in: image)
-                point.records.append(.remote(.log(key, isKept ? log : log.trimmed(to: log.requiredEnd))))
-            }
-        }
-        return point
     }
 
     private func submit(_ command: RemoteCommand, _ attempt: RestoreSchedule.Point) {

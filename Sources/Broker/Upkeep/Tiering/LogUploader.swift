@@ -26,11 +26,15 @@ final class LogUploader {
         /// A compaction has interrupted the last upload, and must not interrupt the next.
         var wasOvertaken: Bool = false
         var failures: (count: Int, reason: String) = (0, "")
+        /// The manifest of the last upload, unless another was tried since: see `Manifest.directlyFollows`.
+        var lastManifest: ObjectName?
 
         init(_ partition: Partition, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
     }
 
     private static let uploadsMax: Int = 32
+    private static let backlogUploadsMax: Int = 16
+    private static let backlogSegments: Int = 2
     /// A restore point does not wait for a partition that has failed more often in a row.
     private static let cutFailuresMax: Int = 2
 
@@ -38,18 +42,19 @@ final class LogUploader {
     private let topics: HostedTopics
     private let controller: ControllerClient
     private let store: StoreMonitor
-    private let budget: UploadBudget = UploadBudget()
+    private let budget: UploadBudget
     private var random: SeededGenerator
     private var entries: [TopicIDPartition: Entry] = [:]
     private var queue: ArraySlice<Entry> = []
-    private var runningCount: Int = 0
+    private var backlogQueue: ArraySlice<Entry> = []
+    private var running: (count: Int, backlogs: Int) = (0, 0)
     private var failureLine: RepeatedLine = RepeatedLine()
 
     init(
         loop: ControlEnvironment, topics: HostedTopics, controller: ControllerClient, store: StoreMonitor,
         seed: UInt64
     ) {
-        self.store = store
+        (self.store, budget) = (store, UploadBudget(loop: loop))
         (self.loop, self.topics, self.controller, random) = (
             loop, topics, controller, SeededGenerator(seed: seed)
         )
@@ -81,7 +86,7 @@ final class LogUploader {
     /// Takes the partition's high watermark as its offset. Later compaction could remove the values at that offset.
     /// - Returns: nil if the partition does not upload. `completion` is not called then.
     func cut(_ partition: Partition, completion: @escaping CutCompletion) -> Offset? {
-        guard uploads(partition), let entry = entry(for: partition) else { return nil }
+        guard let entry = entry(for: partition), uploads(partition) else { return nil }
         partition.tier.holdCompaction(true)
         entry.cut = (partition.highWatermark, completion)
         return entry.cut?.end
@@ -97,6 +102,8 @@ final class LogUploader {
 
     func cancelCuts() {
         for entry in entries.values where entry.cut.take() != nil {
+            // A long upload is not started again.
+            if entry.isBusy { entry.wasOvertaken = true }
             entry.partition.tier.holdCompaction(entry.wasOvertaken)
         }
     }
@@ -168,33 +175,55 @@ final class LogUploader {
             return partition.tier.holdCompaction(entry.cut != nil)
         }
         entry.isBusy = true
-        queue.append(entry)
+        if isBacklog(entry, upTo: end) { backlogQueue.append(entry) } else { queue.append(entry) }
         startUploads()
     }
 
+    private func isBacklog(_ entry: Entry, upTo end: Offset) -> Bool {
+        guard let reader = entry.partition.reader else { return false }
+        let manifest = entry.partition.tier.log?.manifest
+        let isRewritten = manifest?.isBackup == true && entry.compared.cuts != reader.cutCount
+        let from = max(isRewritten ? 0 : manifest?.end ?? 0, reader.startOffset)
+        return from < end
+            && reader.byteCount(from: from, bound: end) > Self.backlogSegments
+                * loop.broker.config.remoteSizes.segmentBytes
+    }
+
     private func startUploads() {
-        while runningCount < Self.uploadsMax, let entry = queue.popFirst() {
-            guard let order = order(for: entry) else {
+        while running.count < Self.uploadsMax {
+            let isBacklog = queue.isEmpty
+            guard
+                let entry = queue.popFirst()
+                    ?? (running.backlogs < Self.backlogUploadsMax ? backlogQueue.popFirst() : nil)
+            else { return }
+            guard let order = order(for: entry, isBacklog: isBacklog) else {
                 retry(entry, afterMs: loop.configs.remote.backoffMs(afterFailures: 2))
                 continue
             }
-            runningCount += 1
-            let version = (order.reader.cutCount, order.reader.startOffset)
+            running = (running.count + 1, running.backlogs + (isBacklog ? 1 : 0))
+            let (version, lastManifest) = (
+                (order.reader.cutCount, order.reader.startOffset), entry.lastManifest.take()
+            )
             let source = UploadSource(order)
             Upload(
                 source, loop: loop, budget: budget, store: store,
                 isWanted: { [unowned self] in entries[order.partition] === entry && isCurrent(entry) }
             ) { [unowned self] result in
                 switch result {
-                case .failure(let error): finish(entry, error)
-                case .success(let state): commit(state, from: source, of: entry) { entry.compared = version }
+                case .failure(let error): finish(entry, of: order, error)
+                case .success(let state):
+                    commit(state, from: source, of: entry) {
+                        (entry.compared, entry.lastManifest) = (
+                            version, state == order.previous ? lastManifest : state.manifest?.name
+                        )
+                    }
                 }
             }.advance()
         }
     }
 
     /// Nil while a new leader's high watermark may be below that of its predecessor.
-    private func order(for entry: Entry) -> UploadSource.Order? {
+    private func order(for entry: Entry, isBacklog: Bool) -> UploadSource.Order? {
         let (partition, previous) = (entry.partition, entry.partition.tier.log ?? RemoteLogState())
         guard let bounds = try? partition.bounds(currentEpoch: entry.epoch), !bounds.isBehindItsPast,
             bounds.highWatermark >= previous.requiredEnd,
@@ -203,6 +232,7 @@ final class LogUploader {
         var sizes = loop.broker.config.remoteSizes
         sizes.segmentBytes = min(sizes.segmentBytes, Int(loop.configs.remote.copyBytesPerSecond))
         sizes.blockBytes = min(sizes.blockBytes, sizes.segmentBytes)
+        if !loop.configs.remote.retainsPoints { sizes.chunkBytes = nil }
         let isBackup = previous.manifest?.isBackup ?? config.cleanupCompact
         var end = entry.cut?.end ?? bounds.highWatermark
         let isDue =
@@ -210,11 +240,13 @@ final class LogUploader {
             || bounds.reader.hasSegment(from: previous.end, to: end, sizes)
         if !isBackup, !isDue || !uploads(partition) { end = previous.end }
         return UploadSource.Order(
-            partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup, end: end,
+            partition: partition.key, reader: bounds.reader, previous: previous, isBackup: isBackup,
+            isBacklog: isBacklog, end: end,
             dueEnd: entry.dueEnd,
             name: ObjectName(
                 history: history.id, metadataOffset: loop.image.lastOffset.value, leaderEpoch: entry.epoch,
-                nonce: random.next()),
+                nonce: entry.lastManifest.flatMap { $0 == previous.manifest?.name ? $0.nonce : nil }
+                    ?? random.next()),
             sizes: sizes, producerExpirationMs: config.producerIDExpirationMs, now: loop.turn.now)
     }
 
@@ -224,14 +256,16 @@ final class LogUploader {
         let order = source.order
         if state == order.previous {
             committed()
-            return finish(entry, nil)
+            return finish(entry, of: order, nil)
         }
         // Retention may have been running when tiering was turned on.
         let state = order.previous.manifest == nil ? state.trimmed(to: order.reader.startOffset) : state
         controller.submit(
             .remote(.commit(order.partition, entry.epoch, previous: order.previous.manifest?.name, state))
         ) { [unowned self] outcome in
-            if let error = outcome.error { return finish(entry, .local(.unfitting(error.message))) }
+            if let error = outcome.error {
+                return finish(entry, of: order, .local(.unfitting(error.message)))
+            }
             if let lost = source.lost {
                 loop.log(
                     .error,
@@ -241,13 +275,13 @@ final class LogUploader {
                     ])
             }
             committed()
-            finish(entry, nil)
+            finish(entry, of: order, nil)
         }
     }
 
     @_optimize(none)
-    private func finish(_ entry: Entry, _ error: RemoteError?) {
-        runningCount -= 1
+    private func finish(_ entry: Entry, of order: UploadSource.Order, _ error: RemoteError?) {
+        running = (running.count - 1, running.backlogs - (order.isBacklog ? 1 : 0))
         defer { startUploads() }
         guard entries[entry.partition.key] === entry else { return }
         if case .local(.stale)? = error { entry.wasOvertaken = true } else { entry.wasOvertaken = false }

@@ -9,6 +9,9 @@ struct RemoteSettings {
     let taskIntervalMs: Int64
     let uploadIntervalMs: Int64
     let leaseMs: Int64
+    /// Whether restore points can be partial, and are marked before they are deleted.
+    let retainsPoints: Bool
+    let pointRetentionMs: Int64
     let copyBytesPerSecond: Int64
 
     init(_ configs: EffectiveConfigs) {
@@ -21,6 +24,9 @@ struct RemoteSettings {
         uploadIntervalMs = duration("remote.storage.upload.interval.ms")
         taskIntervalMs = min(duration("remote.log.manager.task.interval.ms"), uploadIntervalMs)
         leaseMs = duration("remote.storage.restore.lease.ms")
+        retainsPoints = configs.image.metadataVersion >= .retainedPoints
+        pointRetentionMs =
+            retainsPoints ? min(Int64(configs.number("remote.storage.restore.retention.ms")), 1 << 50) : 0
         copyBytesPerSecond = Int64(configs.number("remote.log.manager.copy.max.bytes.per.second"))
     }
 

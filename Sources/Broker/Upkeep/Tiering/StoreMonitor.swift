@@ -16,6 +16,8 @@ final class StoreMonitor {
     private var proposal: UInt64?
     private var verifiedMarker: UInt64?
     private var waiting: [Completion] = []
+    /// Nil unless a request for the marker is in flight. Those who wait for the next one.
+    private var verifications: [Completion]?
     private var lastCheck: (time: Instant, failedRequests: UInt64)?
     private var isChecking: Bool = false
     private var errorLine: RepeatedLine = RepeatedLine()
@@ -61,9 +63,22 @@ final class StoreMonitor {
         }
     }
 
-    /// Call after a write.
-    @_optimize(none)
+    /// Call after a write. Concurrent calls share a request, which begins after all of them.
     func verify(_ completion: @escaping Completion) {
+        guard verifications == nil else { return verifications?.append(completion) ?? () }
+        verifyAll([completion])
+    }
+
+    private func verifyAll(_ completions: [Completion]) {
+        verifications = []
+        readMarker { [unowned self] error in
+            if let next = verifications.take(), !next.isEmpty { verifyAll(next) }
+            for completion in completions { completion(error) }
+        }
+    }
+
+    @_optimize(none)
+    private func readMarker(_ completion: @escaping Completion) {
         guard let marker else { return completion(ObjectError(.unavailable, "the store has no marker yet")) }
         let key = layout.marker(marker)
         if let unused = proposal.take(), unused != marker {

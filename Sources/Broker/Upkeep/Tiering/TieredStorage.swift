@@ -16,6 +16,8 @@ final class TieredStorage {
     private let store: StoreMonitor
     private let uploader: LogUploader
     private let downloader: LogDownloader
+    private let backfiller: LogBackfiller
+    private let sources: SourceMonitor
     private let writer: RestorePointWriter
     private let collector: ObjectCollector
     private let leases: LeaseKeeper
@@ -33,6 +35,8 @@ final class TieredStorage {
         uploader = LogUploader(
             loop: loop, topics: topics, controller: controller, store: store, seed: seed &+ 1)
         downloader = LogDownloader(loop: loop, roles: roles, disks: disks)
+        backfiller = LogBackfiller(loop: loop, topics: topics, disks: disks)
+        sources = SourceMonitor(loop: loop)
         cut = RestorePointCut(loop: loop, topics: topics, controller: controller, uploader: uploader)
         writer = RestorePointWriter(loop: loop, controller: controller, store: store, seed: seed &+ 2)
         collector = ObjectCollector(loop: loop, controller: controller)
@@ -55,9 +59,10 @@ final class TieredStorage {
         enabledAt = enabledAt ?? now
         loop.broker.remote.count {
             ($0.downloadProblem, $0.deletionProblem) = (downloader.problem, collector.problem)
+            ($0.backfillProblem, $0.missingSource) = (backfiller.problem, sources.missing)
             $0.restorePointAgeMs = max(
                 0,
-                now.milliseconds - (loop.image.remote.schedule.newest?.time ?? enabledAt ?? now).milliseconds)
+                now.milliseconds - (loop.image.remote.schedule.completeTime ?? enabledAt ?? now).milliseconds)
             ($0.uploadIntervalMs, $0.restoringPartitions) = (
                 loop.configs.remote.uploadIntervalMs, downloader.count
             )
@@ -100,12 +105,15 @@ final class TieredStorage {
     private func check() {
         nextCheck = loop.now.adding(milliseconds: loop.configs.remote.taskIntervalMs)
         store.checkIfDue()
+        sources.check()
         uploader.forgetFormerPartitions()
+        var downloading: [Partition] = []
         var totals: (bytes: Int64, segments: Int64, lag: Int64) = (0, 0, 0)
         for topic in topics.all.values.filter({ $0.config.log.tiering != nil }).sorted(by: { $0.id < $1.id })
         {
             for case let partition? in topic.partitions {
                 if partition.tier.needsTrim { loop.upkeep.requestRetention(in: partition) }
+                if topic.config.log.tiering?.downloads == true { downloading.append(partition) }
                 guard partition.isLed else { continue }
                 uploader.check(partition)
                 retention.check(partition, topic.config.log, includesLocal: false)
@@ -117,7 +125,8 @@ final class TieredStorage {
             }
         }
         loop.broker.remote.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
-        guard loop.image.restorePointWriter == loop.nodeID else { return }
+        backfiller.check(downloading)
+        guard loop.image.restorePointWriter == loop.nodeID, sources.areLocated else { return }
         leases.renewIfDue()
         if store.isVerified { leases.sendHeartbeatIfDue() }
         collector.startIfDue()

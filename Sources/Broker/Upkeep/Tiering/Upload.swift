@@ -6,28 +6,6 @@ import Ports
 import RemoteLog
 import Vocabulary
 
-/// Limits the memory of all uploads in progress.
-final class UploadBudget {
-    private static let bytesMax: Int = 32 << 20
-
-    private var bytes: Int = 0
-    private var waiting: [(bytes: Int, resume: () -> Void)] = []
-
-    func reserve(_ count: Int, then resume: @escaping () -> Void) {
-        waiting.append((count, resume))
-        release(0)
-    }
-
-    func release(_ count: Int) {
-        bytes -= count
-        while !waiting.isEmpty, bytes < Self.bytesMax {
-            let next = waiting.removeFirst()
-            bytes += next.bytes
-            next.resume()
-        }
-    }
-}
-
 /// Writes the objects of one `UploadSource`, several at a time, and verifies each.
 final class Upload {
     private typealias Completion = (ObjectError?) -> Void
@@ -35,6 +13,9 @@ final class Upload {
     private static let patienceMinMs: Int64 = 2000
     private static let objectsInFlightMax: Int = 8
     private static let verifiedBytes: Int = 64
+    /// Of the smaller objects, S3 is asked for only one in so many: each request is charged.
+    private static let alwaysVerifiedBytes: Int = 1 << 20
+    private static let verifiesOneIn: UInt64 = 63
 
     private unowned let loop: ControlEnvironment
     private unowned let budget: UploadBudget
@@ -44,6 +25,8 @@ final class Upload {
     private let completion: (Result<RemoteLogState, RemoteError>) -> Void
     private let startedAt: Instant
     private var succeededAt: Instant
+    /// Of the store that has the objects so far.
+    private var marker: UInt64?
     private var inFlight: Int = 0
     private var isReading: Bool = false
     private var outcome: Result<RemoteLogState, RemoteError>?
@@ -60,14 +43,16 @@ final class Upload {
 
     func advance() {
         if isReading || inFlight >= Self.objectsInFlightMax { return }
-        if !isWanted() { outcome = .failure(.local(.stale)) }
+        let current = loop.image.remote.schedule.marker
+        marker = marker ?? current
+        if !isWanted() || marker != current { outcome = .failure(.local(.stale)) }
         if let outcome { return inFlight == 0 ? completion(outcome) : () }
         isReading = true
         let order = source.order
         let reserved = min(
             order.sizes.segmentBytes,
             order.reader.byteCount(from: order.isBackup ? 0 : order.previous.end, bound: order.end))
-        budget.reserve(reserved) { [self] in
+        budget.reserve(reserved, isBacklog: order.isBacklog) { [self] in
             loop.remote.run(source.next) { [self] result in
                 let objects = (try? result.get()) ?? []
                 if case .failure(let error) = result { outcome = .failure(error) }
@@ -97,7 +82,7 @@ final class Upload {
             if let error { return finishObject(error) }
             // In this order, so that a mount which returns in between fails the second check.
             withRetries(store.verify) { [self] error in
-                if let error { return finishObject(error) }
+                guard error == nil, isReadBack(key, byteCount: count) else { return finishObject(error) }
                 withRetries(
                     { [self] in readBack(key, byteCount: count, tail: tail, then: $0) }, then: finishObject)
             }
@@ -105,14 +90,16 @@ final class Upload {
     }
 
     private func write(_ object: ManifestBuilder.Object, then next: @escaping Completion) {
-        let rate = loop.broker.remote.copyRate
-        if let free = rate.nextFree(after: loop.now) {
-            return loop.timers.schedule(free) { [self] in write(object, then: next) }
+        budget.pace(object.bytes.count, isBacklog: source.order.isBacklog) { [self] in
+            loop.remote.send(.put(object.key, object.bytes)) { result in
+                if case .failure(let error) = result { next(error) } else { next(nil) }
+            }
         }
-        rate.charge(object.bytes.count, at: loop.now)
-        loop.remote.send(.put(object.key, object.bytes)) { result in
-            if case .failure(let error) = result { next(error) } else { next(nil) }
-        }
+    }
+
+    private func isReadBack(_ key: String, byteCount: Int) -> Bool {
+        byteCount >= Self.alwaysVerifiedBytes || !loop.configs.remote.url.hasPrefix("s3:")
+            || (BucketLayout.nonce(in: key) ?? 0) % Self.verifiesOneIn == 0
     }
 
     /// The store has checked the content. This shows that the object can be read, and ends where it should.

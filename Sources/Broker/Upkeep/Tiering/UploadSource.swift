@@ -14,6 +14,8 @@ final class UploadSource {
         let reader: LogReader
         let previous: RemoteLogState
         let isBackup: Bool
+        /// It has much more to upload than a partition that keeps up.
+        let isBacklog: Bool
         /// At most the high watermark.
         let end: Offset
         /// After this offset, what does not fill a segment may wait for more records.
@@ -48,12 +50,15 @@ final class UploadSource {
         guard try RemoteError.wrapping(readBlock) else { throw .pending }
         builder!.endSegment()
         segmentCount += 1
-        if isComplete(at: builder!.end) {
-            result = builder!.finish(
-                isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs,
-                expiryTime: order.now.expiryTime)
+        guard isComplete(at: builder!.end) else { return builder!.takeObjects() }
+        result = builder!.finish(
+            isBackup: order.isBackup, producerExpirationMs: order.producerExpirationMs,
+            expiryTime: order.now.expiryTime)
+        let last = builder!.takeObjects()
+        if let manifest = result?.manifest, let object = last.last {
+            RemoteIndex(order.partition, manifest, objects).remember(object: object.bytes)
         }
-        return builder!.takeObjects()
+        return last
     }
 
     private func isComplete(at end: Offset) -> Bool {

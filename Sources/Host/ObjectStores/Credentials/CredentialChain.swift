@@ -10,7 +10,10 @@ struct CredentialChain {
 
     private var environment: [String: String] { settings.environment }
     private var metadata: MetadataServices {
-        MetadataServices(environment: environment, http: http, deadline: deadline)
+        // They are on this machine's own network, behind no proxy.
+        MetadataServices(
+            environment: environment, http: HTTPClient(authoritiesPath: settings.authoritiesPath),
+            deadline: deadline)
     }
 
     func load() throws(ObjectError) -> Credentials {

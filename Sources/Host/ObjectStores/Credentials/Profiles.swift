@@ -23,19 +23,22 @@ struct Profiles {
 
     subscript(name: String) -> [String: String]? { sections[name] }
 
+    /// A nested setting has the name of its service and a dot before its own.
+    func services(_ name: String) -> [String: String]? { sections["services " + name] }
+
     var region: String {
         self[selected]?["region"].flatMap { S3Settings.isRegion($0) ? $0 : nil } ?? "us-east-1"
     }
 
     private mutating func add(_ text: String, isConfig: Bool) {
         var section: String?
-        var outerIndent = Int.max
+        var (outerIndent, outerName) = (Int.max, "")
         for raw in text.split(whereSeparator: \.isNewline) {
             let line = Text.trimmed(raw)
             if line.hasPrefix("#") || line.hasPrefix(";") { continue }
             if line.hasPrefix("[") {
                 var name = Text.trimmed(line.dropFirst().prefix { $0 != "]" })
-                if isConfig, name != "default" {
+                if isConfig, name != "default", !name.hasPrefix("services ") {
                     name = name.hasPrefix("profile ") ? Text.trimmed(name.dropFirst(8)) : ""
                 }
                 (section, outerIndent) = (name, .max)
@@ -43,10 +46,12 @@ struct Profiles {
             } else if let section, let equals = line.firstIndex(of: "=") {
                 // Deeper lines are the nested settings of a service.
                 let indent = raw.prefix(while: \.isWhitespace).count
-                if indent > outerIndent { continue }
-                outerIndent = indent
-                let value = Text.trimmed(line[equals...].dropFirst())
-                if !value.isEmpty { sections[section]?[Text.trimmed(line[..<equals]).lowercased()] = value }
+                let (name, value) = (
+                    Text.trimmed(line[..<equals]).lowercased(), Text.trimmed(line[equals...].dropFirst())
+                )
+                let isNested = indent > outerIndent
+                if !isNested { (outerIndent, outerName) = (indent, name) }
+                if !value.isEmpty { sections[section]?[isNested ? "\(outerName).\(name)" : name] = value }
             }
         }
     }

@@ -21,16 +21,19 @@ final class S3Client: Sendable {
 
     typealias Reply = (response: HTTPResponse, document: XMLTree?)
 
-    private static let attemptsMax: Int = 4
+    /// A store that asks for patience gets about six seconds. One that cannot be reached is reported sooner.
+    private static let attemptsMax: Int = 7
+    private static let unansweredAttemptsMax: Int = 4
     private static let objectBytesMax: Int = 2 << 30
 
     private let settings: S3Settings
     private let http: HTTPClient
     private let credentials: CredentialCache
+    private let knownAddress: Mutex<S3Address?> = Mutex(nil)
     private let regionsByBucket: Mutex<[String: String]> = Mutex([:])
 
     init(_ settings: S3Settings, timeoutMs: Int64) {
-        let http = HTTPClient(authoritiesPath: settings.authoritiesPath)
+        let http = HTTPClient(authoritiesPath: settings.authoritiesPath, proxies: settings.proxies)
         (self.settings, self.http) = (settings, http)
         credentials = CredentialCache { () throws(ObjectError) in
             try CredentialChain(settings: settings, http: http, deadline: Deadline(timeoutMs: timeoutMs))
@@ -42,15 +45,18 @@ final class S3Client: Sendable {
 
     func send(_ call: Call, bucket: String, _ deadline: Deadline) throws(ObjectError) -> Reply {
         let digest = HashFunction.sha256.hash(call.body)
-        let headers = headers(for: call, digest: digest)
+        let address = try address()
+        let headers = headers(for: call, digest: digest, isAWS: address.endpoint == nil)
         deadline.advance(bytes: call.body.count)
-        var problem = deadline.error
-        for attempt in 0..<Self.attemptsMax {
+        var (problem, unansweredCount) = (deadline.error, 0)
+        var redirected: HTTPURL?
+        for attempt in 0..<Self.attemptsMax where unansweredCount < Self.unansweredAttemptsMax {
             if attempt > 0, !deadline.backOff(attempt: attempt) { break }
-            let signer = try Signer(
-                credentials: credentials.current(deadline), region: region(of: bucket), service: "s3")
+            let region = regionsByBucket.withLock { $0[bucket] } ?? address.region
+            let signer = try Signer(credentials: credentials.current(deadline), region: region, service: "s3")
             var request = HTTPMessage(
-                method: call.method, url: settings.url(bucket: bucket, key: call.key, region: signer.region),
+                method: call.method,
+                url: redirected.take() ?? address.url(bucket: bucket, key: call.key, region: region),
                 query: call.query, headers: headers, body: call.body, window: call.range)
             if call.readsObject { request.responseBytesMax = Self.objectBytesMax }
             signer.sign(&request, digest: digest)
@@ -66,16 +72,32 @@ final class S3Client: Sendable {
                     regionsByBucket.withLock { $0[bucket] = hint }
                     continue
                 }
+                redirected = Self.redirection(of: request.url, by: response)
+                if redirected != nil { continue }
                 if failure.needsNewCredentials {
                     credentials.invalidate(signer.credentials)
                     if try credentials.current(deadline) != signer.credentials { continue }
                 }
             } catch {
-                problem = error
+                (problem, unansweredCount) = (error, unansweredCount + 1)
             }
             if problem.reason != .unavailable { break }
         }
         throw problem
+    }
+
+    /// AWS redirects for a while after a bucket was created. Data and tokens must not leave the store's domain, or TLS.
+    private static func redirection(of url: HTTPURL, by response: HTTPResponse) -> HTTPURL? {
+        guard [307, 308].contains(response.status), let location = response.headers["location"],
+            let target = HTTPURL(String(location.prefix { $0 != "?" })),
+            target.origin.usesTLS == url.origin.usesTLS
+        else { return nil }
+        let (old, new) = (url.origin.host.split(separator: "."), target.origin.host.split(separator: "."))
+        let shared = max(2, old.count - 3)
+        return old == new
+            || old.count > 2 && old.last.flatMap { UInt8($0) } == nil
+                && old.suffix(shared) == new.suffix(shared)
+            ? target : nil
     }
 
     /// A response with status 200 can also hold an error, for the request or for single keys.
@@ -91,21 +113,28 @@ final class S3Client: Sendable {
         return document?.all("Error").map { ServiceFailure(response, $0) }.first { $0.code != "NoSuchKey" }
     }
 
-    private func headers(for call: Call, digest: [UInt8]) -> [String: String] {
+    private func headers(for call: Call, digest: [UInt8], isAWS: Bool) -> [String: String] {
         if call.method == "GET" {
             return call.range.map { ["range": "bytes=\($0.lowerBound)-\($0.upperBound - 1)"] } ?? [:]
         }
+        var headers = call.method == "PUT" ? settings.encryptionHeaders : [:]
         // SeaweedFS verifies only MD5, and DeleteObjects requires it on many servers. Uploads to AWS can save its cost.
-        if settings.endpoint != nil || call.method == "POST", HashFunction.md5.isAvailable {
-            return ["content-md5": Base64.encode(HashFunction.md5.hash(call.body))]
+        if !isAWS || call.method == "POST", HashFunction.md5.isAvailable {
+            headers["content-md5"] = Base64.encode(HashFunction.md5.hash(call.body))
+        } else {
+            (headers["x-amz-sdk-checksum-algorithm"], headers["x-amz-checksum-sha256"]) = (
+                "SHA256", Base64.encode(digest)
+            )
         }
-        return ["x-amz-sdk-checksum-algorithm": "SHA256", "x-amz-checksum-sha256": Base64.encode(digest)]
+        return headers
     }
 
-    private func region(of bucket: String) throws(ObjectError) -> String {
-        if let known = regionsByBucket.withLock({ $0[bucket] }) ?? settings.region { return known }
-        let region = try Profiles(environment: settings.environment).region
-        regionsByBucket.withLock { $0[bucket] = $0[bucket] ?? region }
-        return region
+    private func address() throws(ObjectError) -> S3Address {
+        if let known = knownAddress.withLock({ $0 }) { return known }
+        let read = Result { () throws(ObjectError) in try Profiles(environment: settings.environment) }
+        // With a region of its own, a broker does not depend on these files.
+        let address = try S3Address(settings, settings.region == nil ? read.get() : (try? read.get()))
+        knownAddress.withLock { $0 = address }
+        return address
     }
 }

@@ -7,6 +7,10 @@ struct S3Settings: Sendable {
     let endpoint: HTTPURL?
     let region: String?
     let authoritiesPath: String?
+    let addressingStyle: String?
+    let proxies: ProxySettings
+    /// For each PUT.
+    let encryptionHeaders: [String: String]
     /// Without empty values.
     let environment: [String: String]
 
@@ -30,22 +34,39 @@ struct S3Settings: Sendable {
         }
         self.region = region?.value
         authoritiesPath = setting("remote.storage.s3.ca.location", "AWS_CA_BUNDLE")?.value
+        proxies = try ProxySettings(property(ProxySettings.name), environment: environment)
+        addressingStyle = try Self.choice(
+            "remote.storage.s3.addressing.style", of: ["path", "virtual"], property)
+        let method = try Self.choice(
+            "remote.storage.s3.encryption", of: ["AES256", "aws:kms", "aws:kms:dsse"], property)
+        let keyID = property("remote.storage.s3.kms.key.id")
+        guard
+            keyID.map({ method?.hasPrefix("aws:kms") == true && Text.isWord($0, punctuation: "-_:/.") })
+                ?? true
+        else {
+            throw ObjectError(
+                .refused,
+                "remote.storage.s3.kms.key.id must be a key's id, alias or ARN, and needs remote.storage.s3.encryption=aws:kms"
+            )
+        }
+        encryptionHeaders = [
+            "x-amz-server-side-encryption": method, "x-amz-server-side-encryption-aws-kms-key-id": keyID,
+        ].compactMapValues { $0 }
+    }
+
+    private static func choice(_ name: String, of choices: [String], _ property: (String) -> String?)
+        throws(ObjectError) -> String?
+    {
+        guard let value = property(name) else { return nil }
+        guard choices.contains(value) else {
+            throw ObjectError(.refused, "\(name) must be one of \(choices.joined(separator: ", "))")
+        }
+        return value
     }
 
     static func isRegion(_ name: String) -> Bool { Text.isWord(name, punctuation: "-_") }
 
     static func awsHost(_ service: String, region: String) -> String {
         "\(service).\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
-    }
-
-    /// - Parameter key: empty for the bucket itself.
-    func url(bucket: String, key: String, region: String) -> HTTPURL {
-        let host = Self.awsHost("s3", region: region)
-        // AWS's wildcard certificate does not cover a bucket with dots in its name.
-        if endpoint == nil, Text.isWord(bucket, punctuation: "-"), bucket == bucket.lowercased() {
-            return HTTPURL(secureHost: "\(bucket).\(host)").appending("/\(key)")
-        }
-        return (endpoint ?? HTTPURL(secureHost: host)).appending(
-            key.isEmpty ? "/\(bucket)" : "/\(bucket)/\(key)")
     }
 }

@@ -46,7 +46,8 @@ struct S3Store {
     }
 
     private func delete(_ keys: [String]) throws(ObjectError) {
-        let objects = keys.map { "<Object><Key>\(root)\($0)</Key></Object>" }.joined()
+        let escaped = root.replacing("&", with: "&amp;")
+        let objects = keys.map { "<Object><Key>\(escaped)\($0)</Key></Object>" }.joined()
         let body =
             "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Quiet>true</Quiet>\(objects)</Delete>"
         do throws(ObjectError) {

@@ -10,7 +10,11 @@ struct ServiceFailure {
 
     private static let transientCodes: Set<String> = [
         "SlowDown", "InternalError", "ServiceUnavailable", "RequestTimeout", "OperationAborted", "Throttling",
-        "IDPCommunicationError",
+        "IDPCommunicationError", "ThrottlingException", "ThrottledException", "RequestThrottled",
+        "RequestThrottledException",
+        "TooManyRequestsException", "RequestLimitExceeded", "BandwidthLimitExceeded",
+        "RequestTimeoutException", "PriorRequestNotComplete",
+        "KMS.ThrottlingException",
         // The body was damaged on its way.
         "BadDigest", "XAmzContentSHA256Mismatch", "XAmzContentChecksumMismatch", "IncompleteBody",
     ]

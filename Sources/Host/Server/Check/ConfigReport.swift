@@ -57,11 +57,10 @@ package struct ConfigReport {
     }
 
     /// Writes, reads, lists and deletes an object.
-    /// - Returns: why that failed, or nil.
-    package func probeObjectStore() -> String? {
-        guard let store = settings.objectStore else { return ObjectError.noStore.description }
-        do { try StoreProbe.run(store) } catch { return error.description }
-        return nil
+    /// - Returns: why that failed, or else warnings about the bucket's settings.
+    package func probeObjectStore() -> (problem: String?, warnings: [String]) {
+        guard let store = settings.objectStore else { return (ObjectError.noStore.description, []) }
+        do { return (nil, try StoreProbe.run(store)) } catch { return (error.description, []) }
     }
 
     /// Reads the stored values from the broker's metadata log.

@@ -11,7 +11,7 @@ package enum RemoteCommand: Sendable {
     case completePhase(id: Int64, RestoreSchedule.Phase, BrokerID, RestoreSchedule.Part?)
     case failPoint(id: Int64, reason: String, isForked: Bool)
     /// A nil digest means that the newest point is still current.
-    case finishPoint(id: Int64, digest: UUID128?)
+    case finishPoint(id: Int64, digest: UUID128?, RestoreSchedule.Shortfall? = nil)
     case collected(id: Int64)
 
     /// Adds records of a restore point of that history. Repeating it does no harm.
@@ -24,7 +24,7 @@ package enum RemoteCommand: Sendable {
 
     private enum Kind: UInt64 {
         case commit = 1, trim, beginPoint, completePhase, failPoint, finishPoint, collected, restore,
-            ownSources, markStore, resetStore
+            ownSources, markStore, resetStore, finishPartialPoint
     }
 
     @_optimize(none)
@@ -55,10 +55,11 @@ package enum RemoteCommand: Sendable {
             out.put(zigzag: id)
             out.put(reason)
             out.put(isForked)
-        case .finishPoint(let id, let digest):
-            out.put(type: Kind.finishPoint)
+        case .finishPoint(let id, let digest, let shortfall):
+            out.put(type: shortfall == nil ? Kind.finishPoint : .finishPartialPoint)
             out.put(zigzag: id)
             out.put(digest) { $0.put($1) }
+            shortfall?.encode(to: &out)
         case .collected(let id):
             out.put(type: Kind.collected)
             out.put(zigzag: id)
@@ -97,6 +98,10 @@ package enum RemoteCommand: Sendable {
             self = try .failPoint(id: input.zigzag64(), reason: input.string(), isForked: input.boolean())
         case .finishPoint:
             self = try .finishPoint(id: input.zigzag64(), digest: input.boolean() ? input.uuid() : nil)
+        case .finishPartialPoint:
+            self = try .finishPoint(
+                id: input.zigzag64(), digest: input.boolean() ? input.uuid() : nil,
+                RestoreSchedule.Shortfall(from: &input))
         case .collected: self = .collected(id: try input.zigzag64())
         case .restore:
             self = try .restore(input.uuid(), [MetadataRecord](from: &input), isLast: input.boolean())

@@ -48,10 +48,14 @@ struct RemoteController {
             guard schedule.attempt?.id == id, schedule.phase != nil || isForked else { return [] }
             schedule.fail(reason)
             schedule.isForked = schedule.isForked || isForked
-        case .finishPoint(let id, let digest):
+        case .finishPoint(let id, let digest, let shortfall):
             guard var point = schedule.attempt, point.id == id, schedule.phase == .writing else { return [] }
             if let digest {
                 point.digest = digest
+                let (completeID, completeTime) = (schedule.completeID, schedule.completeTime ?? 0)
+                schedule.partial = shortfall.map {
+                    .init(shortfall: $0, completeID: completeID, completeTime: completeTime)
+                }
                 (schedule.newest, schedule.isCollected) = (point, false)
             }
             schedule.unconfirmed = []
@@ -80,10 +84,10 @@ struct RemoteController {
     private func commit(_ state: RemoteLogState, after previous: ObjectName?, to old: RemoteLogState)
         throws(MetadataError) -> RemoteLogState
     {
-        // The objects of a first upload may have been collected if a restore point has completed without them.
+        // The objects of a first upload may have been collected if a complete restore point lacks them.
         let isLate =
             previous == nil
-            && state.manifest?.name.metadataOffset ?? .max < image.remote.schedule.newest?.id ?? 0
+            && state.manifest?.name.metadataOffset ?? .max < image.remote.schedule.completeID
         guard old.manifest?.name == previous && !isLate || Canary.acceptsDeposedUploads.isChosen,
             !image.remote.schedule.isForked
         else {
@@ -101,6 +105,8 @@ struct RemoteController {
             id: image.lastOffset.value + 1, nonce: nonce, time: now,
             deletions: schedule.deletions)
         enter(.holdingCommits, &schedule)
+        // The brokers then decide whether the point may be partial.
+        if image.metadataVersion >= .retainedPoints { return }
         for (key, _) in image.partitions(where: { $1.leader == .none }) {
             guard let topic = image.topics[key.topic],
                 topic.isInternal || TieringConfig.isEnabled(for: topic.name, in: image)

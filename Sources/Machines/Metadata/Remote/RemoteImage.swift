@@ -85,6 +85,30 @@ package final class RemoteImage: Equatable, Sendable {
         return applying(.schedule(schedule))
     }
 
+    /// For metadata that is older than the bucket, whose collections have deleted the manifests that it names.
+    /// - Parameter point: the logs of the newest restore point, which has that name and id.
+    package func records(
+        catchingUpWith point: RemoteImage, name: String, id: Int64, of history: UUID128,
+        where isTiered: (TopicIDPartition) -> Bool
+    )
+        -> [MetadataRecord]
+    {
+        var records: [RemoteRecord] = [.source(RemoteSource(history: history, url: nil, point: name))]
+        for key in Set(uploadedPartitions + point.uploadedPartitions).sorted() where isTiered(key) {
+            let own = logs[key] ?? RemoteLogState()
+            let ownOffset = own.manifest?.metadataOffset(in: history) ?? -2
+            guard var newer = point[key], let manifest = newer.manifest else {
+                if ownOffset < id { records.append(.log(key, own.withoutManifest)) }
+                continue
+            }
+            guard manifest.metadataOffset(in: history) > ownOffset else { continue }
+            // A recovery keeps open transactions open.
+            newer.restoredEnd = own.restoredEnd
+            records.append(.log(key, newer.trimmed(to: own.start)))
+        }
+        return records.map { .remote($0) }
+    }
+
     /// For a cluster that continues under a new history id, while the old one may still be running.
     func records(leaving history: UUID128) -> [MetadataRecord] {
         if logs.isEmpty, schedule == RestoreSchedule() { return [] }

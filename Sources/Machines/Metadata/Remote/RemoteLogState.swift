@@ -25,6 +25,19 @@ package struct RemoteLogState: Hashable, Sendable {
         package var disorderMs: Int64 = 0
 
         package init(name: ObjectName, isBackup: Bool) { (self.name, self.isBackup) = (name, isBackup) }
+
+        /// Orders the manifests of one partition. Those of the sources come before all of `history`.
+        package func metadataOffset(in history: UUID128) -> Int64 {
+            name.history == history ? name.metadataOffset : -1
+        }
+
+        /// Whether one upload of one segment led from `old` to this, and no other was tried in between. A leader
+        /// continues the nonces of its last manifest only then.
+        package func directlyFollows(_ old: Manifest) -> Bool {
+            name.nonce == old.name.nonce &+ 2 && name.history == old.name.history
+                && name.leaderEpoch == old.name.leaderEpoch
+                && segmentCount == old.segmentCount + 1 && firstEnd == old.firstEnd
+        }
     }
 
     /// Records before this offset are deleted, wherever copies remain.
@@ -68,6 +81,14 @@ package struct RemoteLogState: Hashable, Sendable {
         guard let manifest else { return RemoteLogState(start: max(start, cut)) }
         var next = self
         next.restoredEnd = max(cut, manifest.end) + manifest.openTransactions
+        return next
+    }
+
+    /// For the entry of an earlier restore point: the same records, in a restored log that reaches at least `end`.
+    package func extended(to end: Offset) -> RemoteLogState {
+        guard let manifest else { return RemoteLogState(start: max(start, end)) }
+        var next = self
+        next.restoredEnd = max(restoredEnd, end + manifest.openTransactions)
         return next
     }
 

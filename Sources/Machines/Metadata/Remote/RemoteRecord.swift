@@ -22,7 +22,7 @@ package enum RemoteRecord: Hashable, Sendable {
     case schedule(RestoreSchedule)
     case source(RemoteSource)
 
-    private enum Kind: UInt64 { case log = 1, schedule = 2, source = 3 }
+    private enum Kind: UInt64 { case log = 1, schedule = 2, source = 3, scheduleWithPartial = 4 }
 
     func encode(to out: inout FieldWriter) {
         switch self {
@@ -31,8 +31,9 @@ package enum RemoteRecord: Hashable, Sendable {
             key.encode(to: &out)
             out.put(state) { $1.encode(to: &$0) }
         case .schedule(let schedule):
-            out.put(type: Kind.schedule)
+            out.put(type: schedule.partial == nil ? Kind.schedule : .scheduleWithPartial)
             schedule.encode(to: &out)
+            schedule.partial?.encode(to: &out)
         case .source(let source):
             out.put(type: Kind.source)
             out.put(source.history)
@@ -46,6 +47,10 @@ package enum RemoteRecord: Hashable, Sendable {
         switch try input.type(Kind.self) {
         case .log: self = try .log(TopicIDPartition(from: &input), input.optional(RemoteLogState.init(from:)))
         case .schedule: self = .schedule(try RestoreSchedule(from: &input))
+        case .scheduleWithPartial:
+            var schedule = try RestoreSchedule(from: &input)
+            schedule.partial = try RestoreSchedule.Partial(from: &input)
+            self = .schedule(schedule)
         case .source:
             var source = try RemoteSource(
                 history: input.uuid(), url: input.nullableString(), point: input.nullableString())

@@ -38,7 +38,29 @@ package struct RestoreSchedule: Hashable, Sendable {
         package var name: String { sortableText(id) + "-" + String(nonce, radix: 16) }
     }
 
+    /// The partitions whose last records a restore point lacks.
+    package struct Shortfall: Hashable, Sendable {
+        package static let namesMax: Int = 20
+
+        package let partitionCount: Int32
+        /// The first few.
+        package let names: [String]
+
+        package init(_ all: [String]) {
+            (partitionCount, names) = (Int32(all.count), Array(all.prefix(Self.namesMax)))
+        }
+    }
+
+    /// Stands beside a newest point that is partial.
+    package struct Partial: Hashable, Sendable {
+        package let shortfall: Shortfall
+        /// Of the last complete point, which stays in the bucket. The id is 0 if there was none.
+        let completeID: Int64
+        let completeTime: Timestamp
+    }
+
     package var newest: Point?
+    package internal(set) var partial: Partial?
     /// The objects that only earlier points used are deleted.
     package var isCollected: Bool = false
     /// In progress while `phase` is set. Otherwise the last one that has failed, if that came after `newest`.
@@ -62,6 +84,11 @@ package struct RestoreSchedule: Hashable, Sendable {
     package init() {}
 
     static let unconfirmedMax: Int = 16
+
+    /// The newest point that has every partition, or 0.
+    package var completeID: Int64 { partial?.completeID ?? newest?.id ?? 0 }
+    /// Everything that was committed before this time can be restored.
+    package var completeTime: Timestamp? { completeID == 0 ? nil : partial?.completeTime ?? newest?.time }
 
     /// Whether the restore point of that name is newer than `newest`, and not this cluster's.
     package func isForeign(_ name: String) -> Bool {
@@ -128,5 +155,30 @@ extension RestoreSchedule.Point {
             id: input.zigzag64(), nonce: input.integer(UInt64.self),
             time: Timestamp(milliseconds: input.zigzag64()), deletions: input.zigzag64(),
             parts: input.array(RestoreSchedule.Part.init(from:)), digest: input.uuid())
+    }
+}
+
+extension RestoreSchedule.Shortfall {
+    func encode(to out: inout FieldWriter) {
+        out.put(zigzag: partitionCount)
+        out.put(names) { $0.put($1) }
+    }
+
+    init(from input: inout FieldReader) throws(FieldError) {
+        (partitionCount, names) = try (input.zigzag32(), input.strings())
+    }
+}
+
+extension RestoreSchedule.Partial {
+    func encode(to out: inout FieldWriter) {
+        shortfall.encode(to: &out)
+        out.put(zigzag: completeID)
+        out.put(zigzag: completeTime.milliseconds)
+    }
+
+    init(from input: inout FieldReader) throws(FieldError) {
+        try self.init(
+            shortfall: RestoreSchedule.Shortfall(from: &input), completeID: input.zigzag64(),
+            completeTime: Timestamp(milliseconds: input.zigzag64()))
     }
 }

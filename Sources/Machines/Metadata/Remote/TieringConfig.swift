@@ -5,8 +5,10 @@ import Vocabulary
 package enum TieringConfig {
     package static let systemEnable: String = "remote.log.storage.system.enable"
     package static let url: String = "remote.storage.url"
-    static let enable: String = "remote.storage.enable"
-    static let deleteOnDisable: String = "remote.log.delete.on.disable"
+    package static let enable: String = "remote.storage.enable"
+    package static let deleteOnDisable: String = "remote.log.delete.on.disable"
+    package static let download: String = "remote.storage.download"
+    package static let skipsUploaded: String = "follower.fetch.last.tiered.offset.enable"
 
     package static func isEnabled(for topic: String, in image: ClusterImage) -> Bool {
         isEnabled(for: topic, image.config(.topic(topic)))
@@ -68,7 +70,7 @@ package enum TieringConfig {
         guard isOn(new[deleteOnDisable]) else {
             throw MetadataError(
                 .invalidConfig,
-                "Turning \(enable) off deletes the remote data, including what new replicas have not copied, and needs \(deleteOnDisable)=true. To keep the data and stop uploading, set remote.log.copy.disable=true."
+                "Turning \(enable) off deletes the remote data, and needs \(deleteOnDisable)=true. To download it first, run 'needletail topic disable-tiering'. To keep it and stop uploading, set remote.log.copy.disable=true."
             )
         }
         return uploaded.map { .remote(.log($0, configs.image.remote[$0]?.withoutManifest)) }

@@ -5,6 +5,7 @@ import Glibc
 import Loops
 import Metadata
 import Quorum
+import RemoteLog
 import Server
 import Vocabulary
 
@@ -28,6 +29,8 @@ struct ClusterRecover: ParsableCommand {
     var file: String
     @Option(help: ArgumentHelp("Another voter that still has its data. May be repeated.", valueName: "id"))
     var survivor: [Int32] = []
+    @Flag(help: "Do not read the newest restore point. Remote records may then be lost.") var ignoreBucket =
+        false
     @Flag(help: "Do not ask for confirmation.") var yes = false
     @Option(help: ArgumentHelp("Override a property of the file. May be repeated.", valueName: "name=value"))
     var override: [String] = []
@@ -35,8 +38,10 @@ struct ClusterRecover: ParsableCommand {
     func run() throws {
         do {
             let settings = try BrokerSettings(try readProperties(file, override))
-            let recovery = try OfflineRecovery(settings, survivors: survivor)
-            say(summary(of: recovery.plan, survivor: settings.nodeID) + losses(in: recovery.plan))
+            let recovery = try OfflineRecovery(settings, survivors: survivor, ignoresBucket: ignoreBucket)
+            say(
+                summary(of: recovery.plan, survivor: settings.nodeID) + losses(in: recovery.plan)
+                    + notes(on: recovery))
             try requireNoPossibleQuorum(recovery)
             for voter in recovery.reachableVoters {
                 complain(
@@ -124,6 +129,20 @@ struct ClusterRecover: ParsableCommand {
             lines.append(
                 "  - \(count(plan.unavailable.count, "partition")) with no surviving replica: all records.")
             lines += byTopic(plan.unavailable)
+        }
+        return lines + [""]
+    }
+
+    private func notes(on recovery: OfflineRecovery) -> [String] {
+        guard let (history, time) = recovery.catchUp.newer else { return [] }
+        var lines = [
+            "Tiered topics continue from the bucket's newer restore point of \(utcText(milliseconds: time.milliseconds))."
+        ]
+        if case let topics = recovery.catchUp.unknownTopics, !topics.isEmpty {
+            lines.append(
+                "It also has records of \(topics.joined(separator: ", ")) that this broker knows nothing of. "
+                    + "Bring them back with 'needletail topic restore NAME --history=\(history)' before you run 'cluster restore --original-is-gone'."
+            )
         }
         return lines + [""]
     }

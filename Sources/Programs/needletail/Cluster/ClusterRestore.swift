@@ -10,7 +10,7 @@ import Vocabulary
 
 struct ClusterRestore: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "restore", abstract: "Fill a new, empty cluster from the restore point in a bucket.",
+        commandName: "restore", abstract: "Fill a new, empty cluster from a restore point in a bucket.",
         discussion: """
             Start all brokers with tiered storage first. They read the bucket with their own endpoint and \
             credentials. After an interruption, run the command again.
@@ -18,50 +18,63 @@ struct ClusterRestore: ParsableCommand {
             The restored cluster deletes nothing of the original, which may keep running. Once that is gone \
             permanently, --original-is-gone lets retention and deletions reach its objects.
 
+            --list and --verify change nothing. Without --from, they show the cluster's own bucket.
+
             Examples:
+              needletail cluster restore --list
+              needletail cluster restore --verify
               needletail cluster restore --from s3://events/prod --dry-run
               needletail cluster restore --from s3://events/prod
+              needletail cluster restore --from s3://events/prod --at 2026-01-01T12:00Z
               needletail cluster restore --original-is-gone
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: ArgumentHelp("The original's remote.storage.url.", valueName: "url")) var from: String?
-    @Option(
-        help: ArgumentHelp("The cluster to restore, if several have written to that URL.", valueName: "id"))
-    var history: String?
+    @OptionGroup var selection: PointOptions
+    @Flag(help: "List the restore points.") var list: Bool = false
+    @Flag(help: "Read every object of the restore point and check its checksum.") var verify: Bool = false
     @Flag(help: "Show what would return and what would not, and change nothing.") var dryRun: Bool = false
     @Flag(help: "After a restore or a recovery, take over the original's objects. This cannot be undone.")
     var originalIsGone: Bool = false
-    @Flag(help: "Restore although objects are missing, or take over although the original may still run.")
+    @Flag(
+        help:
+            "Restore although objects are missing or the point has expired, or take over although the original may still run."
+    )
     var force: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
 
-    /// A restore of many partitions or znodes is one long request.
-    private static let timeoutMs: Int64 = 600_000
     private static let neverRestored: [String] = [
         "later writes", "open transactions (aborted) and transactional ids", "delegation tokens",
         "ephemeral znodes", "per-broker and password configs",
     ]
 
     func validate() throws {
-        guard (from == nil) == originalIsGone else {
+        if list || verify {
+            guard list != verify, !originalIsGone, !force, !dryRun, !list || selection.at == nil else {
+                throw ValidationError("--list takes only --from and --history, and --verify also --at.")
+            }
+            return
+        }
+        guard (selection.from == nil) == originalIsGone else {
             throw ValidationError("Give either --from or --original-is-gone.")
         }
-        if let history, from == nil || UUID128(history) == nil {
-            throw ValidationError("--history takes an id of 22 characters, and requires --from.")
+        if originalIsGone, selection.history != nil || selection.at != nil {
+            throw ValidationError("--history and --at require --from.")
         }
     }
 
     func run() throws {
+        let session = try AdminSession.patient(connection)
+        let inspection = PointInspection(points: selection.points(session), json: json)
+        if list { return try inspection.list() }
+        if verify { return try inspection.verify(at: selection.at) }
         var request = RestoreClusterRequest()
-        (request.url, request.history) = (from ?? "", history.flatMap { UUID128($0) } ?? .zero)
+        (request.url, request.history) = (
+            selection.from ?? "", selection.history.flatMap { UUID128($0) } ?? .zero
+        )
         (request.validateOnly, request.originalIsGone, request.force) = (dryRun, originalIsGone, force)
-        _ = try AdminSession(connection).refresh()
-        var patient = connection
-        if patient.requestTimeout == ConnectionOptions.defaultTimeoutMs {
-            patient.requestTimeout = Self.timeoutMs
-        }
-        let response = try AdminSession(patient).call(request, to: .any)
+        request.timestamp = selection.at ?? -1
+        let response = try session.call(request, to: .any, versionMin: selection.at == nil ? 0 : 1)
         guard response.errorCode == 0 else {
             throw Failure.failed(
                 response.errorMessage

@@ -51,10 +51,11 @@ struct ConfigCheck: ParsableCommand {
         }
         if !report.errors.isEmpty { throw ExitCode.failure }
         if probeBucket {
-            if let problem = report.probeObjectStore() {
-                throw Failure.failed("cannot use the object store: \(problem)")
-            }
+            let (problem, warnings) = report.probeObjectStore()
+            if let problem { throw Failure.failed("cannot use the object store: \(problem)") }
             if !json { print("The object store works.") }
+            for warning in warnings { complain("warning: \(warning)") }
+            if strict, !warnings.isEmpty { throw ExitCode(2) }
         }
         if strict, !report.warnings.isEmpty || properties.resolved.ignored.contains(where: \.deservesWarning)
         {

@@ -21,6 +21,6 @@ struct TopicCommand: ParsableCommand {
             """,
         subcommands: [
             TopicCreate.self, TopicList.self, TopicDescribe.self, TopicAlter.self, TopicDelete.self,
-            TopicTrim.self, TopicReassign.self, TopicElect.self,
+            TopicTrim.self, TopicRestoreCommand.self, TopicDisableTiering.self, TopicReassign.self, TopicElect.self,
         ])
 }

@@ -1,0 +1,108 @@
+import CommitLog
+import HashTreeCollections
+import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Joins the brokers' parts to the logs of a restore point.
+///
+/// A partition that is behind lacks records of transactions that the others have. So in a partial point, every
+/// partition with transactions keeps its entry from the previous point, in which they were whole.
+final class PointAssembly {
+    private static let concurrency: Int = 16
+
+    private let image: ClusterImage
+    private var logs: [TopicIDPartition: RemoteLogState] = [:]
+    private var behind: [TopicIDPartition: RestorePoint.Delay] = [:]
+
+    /// Leaves out the topics that were deleted since the offsets were taken, or whose tiering was turned off.
+    init(_ parts: [[UInt8]], of attempt: RestoreSchedule.Point, _ image: ClusterImage) throws(RemoteError) {
+        self.image = image
+        for (bytes, part) in zip(parts, attempt.parts) {
+            var input = FieldReader(slice: bytes[...])
+            guard UUID128(digestOf: bytes) == part.digest, (try? input.version()) != nil,
+                let records = try? [MetadataRecord](from: &input),
+                let late = input.isAtEnd ? [] : try? input.array(TopicIDPartition.init(from:))
+            else {
+                throw .store(ObjectError(.corrupt, "a broker's part of the restore point is corrupt"))
+            }
+            for case .remote(.log(let key, let log?)) in records where image.partitions[key] != nil {
+                logs[key] = isTiered(key, in: image) ? log : log.trimmed(to: log.requiredEnd)
+            }
+            for key in late
+            where isTiered(key, in: image) || image.topic(key.topic)?.name == TopicName.transactionState {
+                behind[key] = .notReady
+            }
+        }
+    }
+
+    private func isTiered(_ key: TopicIDPartition, in image: ClusterImage) -> Bool {
+        image.topic(key.topic).map { TieringConfig.isEnabled(for: $0.name, in: image) } ?? false
+    }
+
+    /// Nil if the point is complete.
+    var shortfall: RestoreSchedule.Shortfall? {
+        let names = behind.map { ($1.rawValue, "\(image.topic($0.topic)?.name ?? "")-\($0.partition)") }
+        return behind.isEmpty ? nil : RestoreSchedule.Shortfall(names.sorted(by: <).map(\.1))
+    }
+
+    func fill(_ point: RestorePoint) -> RestorePoint {
+        var point = point
+        point.records += logs.sorted { $0.key < $1.key }.map { .remote(.log($0, $1)) }
+        point.behind = behind
+        return point
+    }
+
+    @_optimize(none)
+    func keepTransactionsWhole(_ steps: BucketSteps, then next: @escaping () -> Void) {
+        guard !behind.isEmpty, image.topic(named: TopicName.transactionState) != nil,
+            !Canary.splitsPartialTransactions.isChosen
+        else { return next() }
+        let first = { [self] in holdBack(to: [:], of: ClusterImage(), steps, then: next) }
+        guard let newest = image.remote.schedule.newest, let history = image.history else { return first() }
+        // After a reset, the bucket does not have it.
+        steps.onNotFound(first).point(BucketLayout(history.id).points + newest.name) { [self] in
+            holdBack(to: $0.behind, of: $1, steps, then: next)
+        }
+    }
+
+    @_optimize(none)
+    private func holdBack(
+        to delays: [TopicIDPartition: RestorePoint.Delay], of previous: ClusterImage, _ steps: BucketSteps,
+        then next: @escaping () -> Void
+    ) {
+        // Such a topic was in no earlier point, and so is no part of the whole transactions yet.
+        for key in behind.keys
+        where delays[key] == .firstUpload
+            || logs[key] != nil && previous.topic(key.topic) != nil && !isTiered(key, in: previous)
+        {
+            behind[key] = .firstUpload
+        }
+        let holdsAll = behind.values.contains(.notReady)
+        let candidates = logs.filter { key, log in
+            (holdsAll || behind[key] != nil) && isTiered(key, in: image)
+                && log.manifest != previous.remote[key]?.manifest
+        }
+        var hasFailed = false
+        let lane = BucketSteps(io: steps.io) { if !exchange(&hasFailed, with: true) { steps.fail($0) } }
+        inLanes(candidates.sorted { $0.key < $1.key }, count: Self.concurrency) { [self] entry, proceed in
+            let (key, log) = entry
+            let hold = { [self] in
+                logs[key] = (previous.remote[key] ?? RemoteLogState()).extended(to: log.requiredEnd)
+                behind[key] = behind[key] ?? .transactions
+                proceed()
+            }
+            // A producer's state expires, so a partition that was held back stays so.
+            if delays[key] == .transactions { return hold() }
+            lane.onDataLoss { _ in hold() }.run { objects throws(RemoteError) in
+                guard let manifest = log.manifest else { return false }
+                return try RemoteIndex(key, manifest, objects).producers().last?.hasTransactions == true
+            } then: {
+                $0 ? hold() : proceed()
+            }
+        } then: {
+            next()
+        }
+    }
+}

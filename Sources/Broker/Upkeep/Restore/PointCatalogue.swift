@@ -1,0 +1,152 @@
+import HashTreeCollections
+import Loops
+package import Metadata
+import RemoteLog
+package import Vocabulary
+
+/// Describes the restore points at a location, for one request.
+package struct PointCatalogue {
+    package struct Topic {
+        package let name: String
+        package let id: TopicID
+        package let replicationFactor: Int
+        package let configs: [(name: String, value: String)]
+        package let logs: [RemoteLogState]
+    }
+
+    package struct Entry {
+        package let clusterID: String
+        package let history: UUID128
+        package let name: String
+        package let time: Timestamp
+        /// Of those with records.
+        package let topicCount: Int
+        package let remoteBytes: Int64
+        package let partitionsBehind: Int
+        package let isExpired: Bool
+        package fileprivate(set) var warnings: [String] = []
+        package fileprivate(set) var topics: [Topic] = []
+    }
+
+    private unowned let loop: ControlEnvironment
+    private let finder: PointFinder
+    private let isOwnStore: Bool
+    private let completion: (Result<[Entry], MetadataError>) -> Void
+
+    /// - Parameter location: empty for this cluster's own store.
+    package init(
+        at location: String, loop: ControlEnvironment,
+        completion: @escaping (Result<[Entry], MetadataError>) -> Void
+    ) throws(MetadataError) {
+        finder = try PointFinder(at: location, loop: loop) { completion(.failure($0)) }
+        (self.loop, isOwnStore, self.completion) = (loop, location.isEmpty, completion)
+    }
+
+    /// Without topics, by history and then oldest first.
+    @_optimize(none)
+    package func list(history: UUID128?) {
+        finder.skipsCorruptPoints = true
+        var entries: [Entry] = []
+        finder.histories { all in
+            inSequence(all.filter { $0 == history ?? $0 }[...]) { id, next in
+                var found: [Entry] = []
+                finder.steps.list(BucketLayout(id).tombstones, at: finder.url) { marked in
+                    finder.steps.list(BucketLayout(id).points, at: finder.url) { points in
+                        finder.forEach(of: id) { stored, proceed in
+                            let isNew = BucketLayout(id).points + stored.name > points.last ?? ""
+                            found.append(
+                                Entry(
+                                    stored,
+                                    isExpired: !isNew
+                                        && PointFinder.isExpired(stored, marked: marked, points: points)))
+                            proceed()
+                        } then: {
+                            entries += found.reversed()
+                            next()
+                        }
+                    }
+                }
+            } then: {
+                if !entries.isEmpty { entries[0].warnings = finder.warnings }
+                completion(.success(entries))
+            }
+        }
+    }
+
+    /// One point, with one topic or with all that have records. Without a name or a time, it is the newest that has
+    /// records of the topic.
+    @_optimize(none)
+    package func describe(history: UUID128?, name: String?, at time: Timestamp?, topic: String?) {
+        func search(_ history: UUID128) {
+            if let name {
+                return finder.load(name, of: history) {
+                    finish($0, topic: topic, or: "The restore point \(name) is gone.")
+                }
+            }
+            if let time { return finder.point(of: history, at: time) { finish($0, topic: topic, or: "") } }
+            finder.newest(
+                of: history,
+                where: { stored in topic.map { !Self.topics(of: stored, named: $0).isEmpty } ?? true }
+            ) {
+                let hint =
+                    loop.image.remote.sources.last.map {
+                        " This cluster's original has --history \($0.history)."
+                    } ?? ""
+                finish(
+                    $0, topic: topic,
+                    or: topic.map { "No restore point has records of topic \($0).\(hint)" }
+                        ?? "There is no restore point yet.")
+            }
+        }
+        if let id = history ?? (isOwnStore ? loop.image.history?.id : nil) { return search(id) }
+        finder.choose(nil, includesOwn: true) { search($0.history) }
+    }
+
+    private static func topics(of stored: StoredPoint, named name: String?) -> [TopicState] {
+        let ids = Set(stored.image.remote.uploadedPartitions.map(\.topic))
+        return stored.image.topicsByName.filter { ids.contains($0.id) && $0.name == name ?? $0.name }
+    }
+
+    @_optimize(none)
+    private func finish(_ stored: StoredPoint?, topic name: String?, or absence: String) {
+        guard let stored else { return completion(.failure(MetadataError(.resourceNotFound, absence))) }
+        let (image, topics) = (stored.image, Self.topics(of: stored, named: name))
+        if let name, topics.isEmpty {
+            let reason =
+                image.topic(named: name) == nil
+                ? "did not exist"
+                : TieringConfig.isEnabled(for: name, in: image) ? "had no uploaded records" : "was not tiered"
+            return completion(
+                .failure(MetadataError(.resourceNotFound, "Topic \(name) \(reason) at that restore point.")))
+        }
+        let defaults = stored.defaults(differingFrom: loop.effectiveConfigs)
+        finder.isExpired(stored) { isExpired in
+            var entry = Entry(stored, isExpired: isExpired)
+            entry.warnings = stored.warnings(about: name == nil ? nil : topics[0].id)
+            entry.topics = topics.map { topic in
+                var configs = image.config(.topic(topic.name))
+                for (name, value) in defaults where configs[name] == nil { configs[name] = value }
+                return Topic(
+                    name: topic.name, id: topic.id,
+                    replicationFactor: image.partitions(of: topic).map(\.replicas.count).max() ?? 1,
+                    configs: configs.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
+                    logs: (0..<topic.partitionCount).map {
+                        image.remote[TopicIDPartition(topic: topic.id, partition: $0)] ?? RemoteLogState()
+                    })
+            }
+            completion(.success([entry]))
+        }
+    }
+}
+
+extension PointCatalogue.Entry {
+    fileprivate init(_ stored: StoredPoint, isExpired: Bool) {
+        let (logs, keys) = (stored.image.remote, stored.image.remote.uploadedPartitions)
+        self.init(
+            clusterID: stored.point.clusterID, history: stored.history, name: stored.name,
+            time: stored.point.time,
+            topicCount: Set(keys.map(\.topic)).count { stored.image.topic($0)?.isInternal == false },
+            remoteBytes: keys.reduce(0) { $0 + (logs[$1]?.manifest?.byteCount ?? 0) },
+            partitionsBehind: stored.point.behind.count, isExpired: isExpired)
+    }
+}

@@ -1,0 +1,164 @@
+import Loops
+import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Deletes the restore points that `PointRetention` does not keep, with their objects.
+///
+/// A point gets its tombstone before the leases are read, and a restore writes its lease before it looks for the
+/// tombstone. So at least one of them sees the other.
+final class PointExpiry {
+    struct Outcome {
+        /// The lease that expires first, if there is any.
+        var lease: (holder: UUID128, expiry: Timestamp)?
+        /// When a point that stays will have expired.
+        var nextExpiry: Timestamp?
+        var keepsOlderPoints: Bool = false
+    }
+
+    private unowned let loop: ControlEnvironment
+    /// By name. Points never change.
+    private var summaries: [String: PointRetention.Summary] = [:]
+    /// The oldest point that stays, once nothing before it is left.
+    private var collectedUpTo: String?
+
+    init(loop: ControlEnvironment) { self.loop = loop }
+
+    /// - Parameter schedule: as it was a while ago, so that reads of older manifests have ended.
+    @_optimize(none)
+    func run(
+        _ schedule: RestoreSchedule, of history: UUID128,
+        completion: @escaping (Result<Outcome, RemoteError>) -> Void
+    ) {
+        guard let newest = schedule.newest else { return completion(.success(Outcome())) }
+        var completion = Optional(completion)
+        let (layout, steps) = (
+            BucketLayout(history), BucketSteps(io: loop.remote) { completion.take()?(.failure($0)) }
+        )
+        let retentionMs = loop.configs.remote.pointRetentionMs
+        names(below: layout.points, steps) { [self] all in
+            names(below: layout.tombstones, steps) { [self] marked in
+                let older = all.filter { $0 < newest.name }
+                let candidates =
+                    retentionMs == 0
+                    ? older.filter { BucketLayout.offset(in: $0) == schedule.completeID } : older
+                let isAlone = candidates.isEmpty
+                summarize(
+                    isAlone ? [] : candidates.filter { !marked.contains($0) } + [newest.name], layout, steps
+                ) { [self] found in
+                    let points =
+                        found.last?.name == newest.name
+                        ? found : found + [PointRetention.Summary(name: newest.name, time: newest.time)]
+                    let retention = PointRetention(
+                        points, completeID: schedule.completeID, retentionMs: retentionMs,
+                        now: loop.turn.now.expiryTime)
+                    let expired = older.filter { name in !retention.kept.contains { $0.name == name } }
+                    let unmarked =
+                        loop.configs.remote.retainsPoints ? expired.filter { !marked.contains($0) } : []
+                    inSequence(
+                        unmarked[...],
+                        { name, next in steps.send(.put(layout.tombstone(of: name), [])) { _ in next() } }
+                    ) { [self] in
+                        delete(expired, keeping: retention, schedule, history, steps) { [self] outcome in
+                            removeLeftovers(before: newest, layout, steps) {
+                                completion.take()?(.success(outcome))
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    private func names(below prefix: String, _ steps: BucketSteps, then next: @escaping ([String]) -> Void) {
+        steps.list(prefix) { next($0.map(BucketLayout.fileName)) }
+    }
+
+    @_optimize(none)
+    private func summarize(
+        _ names: [String], _ layout: BucketLayout, _ steps: BucketSteps,
+        then next: @escaping ([PointRetention.Summary]) -> Void
+    ) {
+        summaries = summaries.filter { names.contains($0.key) }
+        // A point that cannot be read is not given up for that: the next attempt may succeed.
+        inSequence(names.filter { summaries[$0] == nil }[...]) { [self] name, proceed in
+            steps.point(layout.points + name) { [self] point, image in
+                summaries[name] = PointRetention.Summary(name: name, point, image.remote)
+                proceed()
+            }
+        } then: { [self] in
+            next(names.compactMap { summaries[$0] })
+        }
+    }
+
+    @_optimize(none)
+    private func delete(
+        _ expired: [String], keeping retention: PointRetention, _ schedule: RestoreSchedule,
+        _ history: UUID128, _ steps: BucketSteps,
+        then next: @escaping (Outcome) -> Void
+    ) {
+        let kept = retention.kept
+        var outcome = Outcome(nextExpiry: retention.nextExpiry, keepsOlderPoints: kept.count > 1)
+        // Only a complete point proves that no first upload which began before it is still running.
+        let oldest = kept[0].id <= schedule.completeID ? kept[0].name : nil
+        let (before, between) = (expired.filter { $0 < oldest ?? "" }, expired.filter { $0 > oldest ?? "" })
+        let thin = { [self] in
+            if between.isEmpty { return next(outcome) }
+            Lease.readAll(
+                of: RemoteSource(history: history, url: nil, point: nil), replaced: [], on: loop, steps
+            ) { [self] leases in
+                if let first = leases.min(by: { $0.expiry < $1.expiry }),
+                    first.expiry <= outcome.lease?.expiry ?? first.expiry
+                {
+                    outcome.lease = (first.lease.holder, first.expiry)
+                }
+                let leased = between.filter { name in leases.contains { $0.lease.point == name } }
+                summarize((kept.map(\.name) + leased).sorted(), BucketLayout(history), steps) { staying in
+                    inSequence(staying.indices.map { $0 }[...]) { index, proceed in
+                        let earlier = index == 0 ? nil : staying[index - 1].name
+                        let dropped = between.filter { $0 > earlier ?? "" && $0 < staying[index].name }
+                        if dropped.isEmpty { return proceed() }
+                        PointThinning(
+                            history: history, earlier: earlier, dropped: dropped,
+                            later: Array(staying[index...]), steps: steps
+                        ).run(then: proceed)
+                    } then: {
+                        next(outcome)
+                    }
+                }
+            }
+        }
+        guard let oldest, oldest != collectedUpTo || !before.isEmpty || kept.count == 1 else { return thin() }
+        ObjectCollection(
+            upTo: oldest, expired: Set(before), later: Array(kept.dropFirst()), of: history, loop: loop
+        ) { [self] result in
+            switch result {
+            case .failure(let error): steps.fail(error)
+            case .success(let lease):
+                (outcome.lease, collectedUpTo) = (lease, lease == nil ? oldest : nil)
+                thin()
+            }
+        }.start()
+    }
+
+    /// The parts of older points, and the tombstones of those that are gone.
+    @_optimize(none)
+    private func removeLeftovers(
+        before newest: RestoreSchedule.Point, _ layout: BucketLayout, _ steps: BucketSteps,
+        then next: @escaping () -> Void
+    ) {
+        let used = newest.parts.map(layout.key)
+        steps.list(
+            layout.parts, where: { BucketLayout.offset(in: $0) ?? .max < newest.id && !used.contains($0) }
+        ) { [self] parts in
+            names(below: layout.tombstones, steps) { [self] marked in
+                names(below: layout.points, steps) { points in
+                    steps.delete(
+                        (parts + marked.filter { !points.contains($0) }.map(layout.tombstone))[...],
+                        then: next)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,202 @@
+import HashTreeCollections
+import Loops
+import Metadata
+import Ports
+import RemoteLog
+import Vocabulary
+
+/// Finds restore points at one location, for one request.
+final class PointFinder {
+    /// A running original can replace its restore point at any time.
+    static let attemptsMax: Int = 10
+
+    /// Nil for this cluster's own store.
+    let url: String?
+    /// Instead of failing for them.
+    var skipsCorruptPoints: Bool = false
+    private(set) var warnings: [String] = []
+    private let location: String
+    private unowned let loop: ControlEnvironment
+    private let fail: (MetadataError) -> Void
+
+    /// - Parameter location: empty for this cluster's own store.
+    init(at location: String, loop: ControlEnvironment, fail: @escaping (MetadataError) -> Void)
+        throws(MetadataError)
+    {
+        try loop.image.require(.tieredStorage)
+        guard loop.configs.remote.isEnabled else {
+            throw MetadataError(.invalidConfig, "Tiered storage is disabled: \(ObjectError.noStore).")
+        }
+        let own = loop.configs.remote.url
+        url = location.isEmpty || location.split(separator: "/") == own.split(separator: "/") ? nil : location
+        (self.location, self.loop, self.fail) = (url ?? own, loop, fail)
+    }
+
+    var steps: BucketSteps {
+        BucketSteps(io: loop.remote) { [fail] in
+            fail(MetadataError(.kafkaStorageError, "Cannot use the object store: \($0)"))
+        }
+    }
+
+    func histories(then next: @escaping ([UUID128]) -> Void) {
+        steps.send(.listDirectories(prefix: ""), at: url) { next($0.keys.compactMap { UUID128($0) }) }
+    }
+
+    /// - Parameter next: receives nil if the point is gone, or was skipped.
+    @_optimize(none)
+    func load(
+        _ name: String, of history: UUID128, attempt: Int = 1, then next: @escaping (StoredPoint?) -> Void
+    ) {
+        steps.onDataLoss { [self] error in
+            if attempt < Self.attemptsMax { return load(name, of: history, attempt: attempt + 1, then: next) }
+            guard skipsCorruptPoints else {
+                return fail(
+                    MetadataError(
+                        .kafkaStorageError,
+                        "Cannot use the restore point: \(error). 'cluster restore --list' shows the others."))
+            }
+            warnings.append("Skipped a restore point: \(error).")
+            next(nil)
+        }.onNotFound { next(nil) }.point(BucketLayout(history).points + name, at: url) { [url] in
+            next(StoredPoint(history: history, url: url, name: name, point: $0, image: $1))
+        }
+    }
+
+    /// Visits a history's points from the newest on, while `body` calls its second argument.
+    @_optimize(none)
+    func forEach(
+        of history: UUID128, attempt: Int = 1, _ body: @escaping (StoredPoint, @escaping () -> Void) -> Void,
+        then next: @escaping () -> Void
+    ) {
+        steps.list(BucketLayout(history).points, at: url) { [self] keys in
+            inSequence(
+                keys.reversed().map(BucketLayout.fileName)[...],
+                { [self] name, proceed in
+                    let warningCount = warnings.count
+                    load(name, of: history) { [self] found in
+                        if let found { return body(found, proceed) }
+                        let isReplaced = keys.last?.hasSuffix(name) == true && warnings.count == warningCount
+                        isReplaced && attempt < Self.attemptsMax
+                            ? forEach(of: history, attempt: attempt + 1, body, then: next) : proceed()
+                    }
+                }, then: next)
+        }
+    }
+
+    func newest(
+        of history: UUID128, where isWanted: @escaping (StoredPoint) -> Bool = { _ in true },
+        then next: @escaping (StoredPoint?) -> Void
+    ) {
+        forEach(of: history, { isWanted($0) ? next($0) : $1() }, then: { next(nil) })
+    }
+
+    /// The newest point that is not after `time`.
+    @_optimize(none)
+    func point(of history: UUID128, at time: Timestamp, then next: @escaping (StoredPoint) -> Void) {
+        var oldest: Timestamp?
+        newest(
+            of: history,
+            where: {
+                oldest = $0.point.time
+                return $0.point.time <= time
+            }
+        ) { [self] found in
+            if let found { return next(found) }
+            let detail =
+                oldest.map { "The oldest is \(($0.milliseconds - time.milliseconds + 999) / 1000) s later. " }
+                ?? ""
+            fail(
+                MetadataError(
+                    .resourceNotFound,
+                    "There is no restore point of that time. \(detail)remote.storage.restore.retention.ms sets how long they are kept."
+                ))
+        }
+    }
+
+    /// Whether its objects may be on their way out, if the original runs.
+    func isExpired(_ stored: StoredPoint, then next: @escaping (Bool) -> Void) {
+        let layout = BucketLayout(stored.history)
+        steps.list(layout.tombstones, at: url) { [self] marked in
+            steps.list(layout.points, at: url) { next(Self.isExpired(stored, marked: marked, points: $0)) }
+        }
+    }
+
+    /// The tombstones must be listed first, because they are deleted last.
+    static func isExpired(_ stored: StoredPoint, marked: [String], points: [String]) -> Bool {
+        let layout = BucketLayout(stored.history)
+        guard stored.point.metadataVersion >= MetadataVersion.retainedPoints.rawValue else {
+            return points.last != layout.points + stored.name
+        }
+        return marked.contains(layout.tombstone(of: stored.name))
+            || !points.contains(layout.points + stored.name)
+    }
+
+    static let expiredError: MetadataError = MetadataError(
+        .policyViolation,
+        "That restore point has expired, and its cluster may be deleting its objects. If that cluster is stopped, or this bucket is a copy, add --force."
+    )
+
+    @_optimize(none)
+    func locateAncestors(of stored: StoredPoint, then next: @escaping (StoredPoint) -> Void) {
+        var located = stored
+        inSequence(Array(stored.ancestors.indices)[...]) { [self] index, proceed in
+            stored.ancestors[index].locate(near: url, on: loop) {
+                if case .found(let source) = $0 { located.ancestors[index] = source }
+                proceed()
+            }
+        } then: {
+            next(located)
+        }
+    }
+
+    /// The newest point of the one cluster that is meant.
+    /// - Parameter history: nil if the location has only one.
+    @_optimize(none)
+    func choose(_ history: UUID128?, includesOwn: Bool, then next: @escaping (StoredPoint) -> Void) {
+        histories { [self] all in
+            var found: [StoredPoint] = []
+            inSequence(all.filter { $0 == history ?? $0 }[...]) { [self] id, proceed in
+                newest(of: id) {
+                    if let candidate = $0 { found.append(candidate) }
+                    proceed()
+                }
+            } then: { [self] in
+                do throws(MetadataError) { next(try choose(from: found, includesOwn: includesOwn)) } catch {
+                    fail(error)
+                }
+            }
+        }
+    }
+
+    @_optimize(none)
+    private func choose(from found: [StoredPoint], includesOwn: Bool) throws(MetadataError) -> StoredPoint {
+        var candidates = found.filter {
+            $0.history != loop.image.history?.id || includesOwn && $0.image.remote.hasLogs
+        }
+        candidates.removeAll { old in found.contains { $0.image.remote.source(old.history)?.isOwned == true }
+        }
+        if candidates.contains(where: { !$0.image.topics.isEmpty }) {
+            candidates.removeAll(where: \.image.topics.isEmpty)
+        }
+        guard let only = candidates.first else {
+            if includesOwn, found.contains(where: { $0.history == loop.image.history?.id }) {
+                throw MetadataError(
+                    .resourceNotFound,
+                    "The only restore point at \(location) is this cluster's own, and has no records yet.")
+            }
+            throw MetadataError(
+                .resourceNotFound, "There is no matching restore point of another cluster at \(location).")
+        }
+        if candidates.count == 1 { return only }
+        let now = loop.turn.now.timestamp.milliseconds
+        let lines = candidates.map { candidate in
+            let origin = candidate.image.remote.sources.last.map { ", restored from \($0.history)" } ?? ""
+            return
+                "\(candidate.history) (cluster \(candidate.point.clusterID), changed \((now - candidate.point.time.milliseconds) / 1000) s ago\(origin))"
+        }
+        throw MetadataError(
+            .invalidRequest,
+            "Several clusters have restore points there. Choose one with --history: \(lines.joined(separator: "; "))."
+        )
+    }
+}

@@ -1,0 +1,187 @@
+package import CommitLog
+import Loops
+package import Metadata
+import Ports
+import RemoteLog
+package import Vocabulary
+
+/// Reads the records of a restore point, for `topic restore` and `cluster restore --verify`. The commands keep the
+/// position, so they can continue at any broker.
+package final class PointReader {
+    package struct Order {
+        /// Empty for this cluster's own store.
+        package var location: String = ""
+        package var history: UUID128 = .zero
+        package var point: String = ""
+        /// Nil: only the lease is written or deleted.
+        package var position: (partition: TopicIDPartition, offset: Offset)?
+        package var verifiesOnly: Bool = false
+        package var leaseHolder: String?
+        package var releasesLease: Bool = false
+        /// Reads an expired point, and skips the segments that are missing or corrupt.
+        package var isForced: Bool = false
+
+        package init() {}
+    }
+
+    package struct Page {
+        /// Nil after the last record.
+        package var next: Offset?
+        package var byteCount: Int64 = 0
+        package var records: [UInt8] = []
+        /// With those that were open at the point.
+        package var aborted: [AbortedTransaction] = []
+        package var damage: [String] = []
+    }
+
+    private static let pageBytes: Int = 4 << 20
+    private static let verifiedSegments: Int = 8
+    private static let keepMs: Int64 = 60_000
+
+    private unowned let loop: ControlEnvironment
+    private var opened: (point: StoredPoint, at: Instant)?
+    private var renewal: (key: String, at: Instant)?
+
+    package init(loop: ControlEnvironment) { self.loop = loop }
+
+    @_optimize(none)
+    package func read(_ order: Order, completion: @escaping (Result<Page, MetadataError>) -> Void) {
+        let finder: PointFinder
+        do { finder = try PointFinder(at: order.location, loop: loop) { completion(.failure($0)) } } catch {
+            return completion(.failure(error))
+        }
+        guard BucketLayout.offset(in: order.point) != nil,
+            BucketLayout.fileName(of: order.point) == order.point
+        else {
+            return completion(
+                .failure(MetadataError(.invalidRequest, "That is not the name of a restore point.")))
+        }
+        let lease = order.leaseHolder.map {
+            Lease(point: order.point, holder: UUID128(digestOf: Array($0.utf8)))
+        }
+        if let lease, order.releasesLease {
+            renewal = nil
+            let done = { completion(.success(Page())) }
+            return finder.steps.onRefusal(done).delete(
+                [lease.key(in: order.history)], at: finder.url, then: done)
+        }
+        open(order, finder) { [self] stored in
+            guard let stored else {
+                return completion(
+                    .failure(MetadataError(.resourceNotFound, "The restore point \(order.point) is gone.")))
+            }
+            hold(stored, by: lease, isForced: order.isForced, finder) { [self] isHeld in
+                guard isHeld else { return completion(.failure(PointFinder.expiredError)) }
+                read(order, in: stored, finder.steps, completion: completion)
+            }
+        }
+    }
+
+    @_optimize(none)
+    private func open(_ order: Order, _ finder: PointFinder, then next: @escaping (StoredPoint?) -> Void) {
+        if let known = opened?.point,
+            (known.url, known.history, known.name) == (finder.url, order.history, order.point)
+        {
+            return next(known)
+        }
+        finder.load(order.point, of: order.history) { [self] found in
+            guard let found else { return next(nil) }
+            finder.locateAncestors(of: found) { [self] located in
+                let now = loop.now
+                opened = (located, now)
+                loop.after(ms: Self.keepMs) { [unowned self] in if opened?.at == now { opened = nil } }
+                next(located)
+            }
+        }
+    }
+
+    /// See `PointExpiry` for the order of the steps.
+    @_optimize(none)
+    private func hold(
+        _ stored: StoredPoint, by lease: Lease?, isForced: Bool, _ finder: PointFinder,
+        then next: @escaping (Bool) -> Void
+    ) {
+        guard let lease, case let key = lease.key(in: stored.history) else { return next(true) }
+        if let renewal, renewal.key == key,
+            loop.now.milliseconds(since: renewal.at) < loop.configs.remote.leaseMs / 4
+        {
+            return next(true)
+        }
+        let succeed = { [self] in
+            renewal = (key, loop.now)
+            next(true)
+        }
+        func write(isNew: Bool) {
+            // The bucket may be read-only.
+            finder.steps.onRefusal(succeed).send(lease.renewal(in: stored.history, on: loop), at: finder.url)
+            { _ in
+                guard isNew, !isForced else { return succeed() }
+                finder.isExpired(stored) {
+                    $0 ? finder.steps.delete([key], at: finder.url) { next(false) } : succeed()
+                }
+            }
+        }
+        finder.steps.onNotFound { write(isNew: true) }.send(.get(key, nil), at: finder.url) { [self] in
+            write(isNew: Lease.expiry(in: $0.bytes) < loop.turn.now.expiryTime)
+        }
+    }
+
+    @_optimize(none)
+    private func read(
+        _ order: Order, in stored: StoredPoint, _ steps: BucketSteps,
+        completion: @escaping (Result<Page, MetadataError>) -> Void
+    ) {
+        guard let (key, wanted) = order.position, let log = stored.image.remote[key],
+            let manifest = log.manifest, wanted < manifest.end
+        else {
+            return completion(.success(Page()))
+        }
+        let (from, sources) = (max(wanted, log.start), stored.sources)
+        func verify(segmentsMax: Int) {
+            var check = ManifestCheck(from: from)
+            steps.run { objects throws(RemoteError) in
+                objects.sources = sources
+                try check.run(RemoteIndex(key, manifest, objects), segmentsMax: segmentsMax)
+            } then: {
+                // An error that has passed must not skip records.
+                if !order.verifiesOnly, check.damage.isEmpty {
+                    return completion(
+                        .failure(
+                            MetadataError(.kafkaStorageError, "A read from the object store has failed.")))
+                }
+                completion(
+                    .success(
+                        Page(
+                            next: check.next.flatMap { $0 < manifest.end ? $0 : nil },
+                            byteCount: check.byteCount, damage: check.damage)))
+            }
+        }
+        if order.verifiesOnly { return verify(segmentsMax: Self.verifiedSegments) }
+        steps.onDataLoss { error in
+            if order.isForced { return verify(segmentsMax: 1) }
+            completion(
+                .failure(
+                    MetadataError(
+                        .resourceNotFound,
+                        "\(stored.name(of: key)) cannot be read from offset \(from): \(error). Put the object back, or skip it with --force."
+                    )))
+        }.run { objects throws(RemoteError) -> Page in
+            objects.sources = sources
+            let index = RemoteIndex(key, manifest, objects)
+            let open =
+                try manifest.openTransactions == 0 ? [] : index.producers().last?.openTransactions ?? []
+            let found = try RemoteReader(index, bound: manifest.end).batches(
+                from: from, maxBytes: Self.pageBytes, tellsAborted: true)
+            let aborted =
+                found.aborted
+                + open.map {
+                    AbortedTransaction(producerID: $0.producerID, firstOffset: $0.currentTransactionStart)
+                }
+            return Page(
+                next: found.bytes.isEmpty ? nil : found.end, byteCount: Int64(found.bytes.count),
+                records: found.bytes, aborted: aborted.sorted { $0.firstOffset < $1.firstOffset })
+        } then: {
+            completion(.success($0))
+        }
+    }
+}

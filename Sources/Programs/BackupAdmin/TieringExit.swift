@@ -1,0 +1,81 @@
+package import Admin
+import Client
+import Messages
+import Metadata
+import Vocabulary
+
+/// `topic disable-tiering`: has every replica download what only the bucket holds, and then turns tiering off.
+/// The brokers keep downloading if the command ends, and running it again continues the wait.
+package struct TieringExit {
+    package struct Progress: Equatable {
+        /// Summed over the replicas.
+        package var offsetCount: Int64 = 0
+        /// The brokers whose replicas are out of sync, or have not reported.
+        package var awaitedBrokers: Set<Int32> = []
+    }
+
+    private static let timeoutMs: Int64 = 3000
+
+    private let connection: any MetadataConnection
+    private let topic: String
+
+    package init(of topic: String, _ connection: any MetadataConnection) {
+        (self.topic, self.connection) = (topic, connection)
+    }
+
+    package var isTiered: Bool {
+        get throws {
+            let value = try connection.configs(AdminRequests.topicResource, topic).first {
+                $0.name == TieringConfig.enable
+            }?.value
+            return value?.lowercased().split(separator: " ") == ["true"]
+        }
+    }
+
+    /// - Parameter wait: pauses between two polls.
+    package func run(wait: (Progress) throws -> Void) throws {
+        try connection.alter(
+            AdminRequests.alterTopicConfigs(topic, set: [(TieringConfig.download, "true")], delete: []))
+        // The brokers answer at different moments, so one clean poll is not enough.
+        var cleanPolls = 0
+        while cleanPolls < 2 {
+            let progress = try poll()
+            cleanPolls = progress == Progress() ? cleanPolls + 1 : 0
+            if !progress.awaitedBrokers.isEmpty, try !isTiered { return }
+            if cleanPolls < 2 { try wait(progress) }
+        }
+        try connection.alter(
+            AdminRequests.alterTopicConfigs(
+                topic, set: [(TieringConfig.enable, "false"), (TieringConfig.deleteOnDisable, "true")],
+                delete: [TieringConfig.download]))
+    }
+
+    private func poll() throws -> Progress {
+        let view = try connection.refresh(topics: [topic])
+        let places = view.partitions(of: topic)
+        guard !places.isEmpty else { throw BackupError("topic \(topic) was deleted") }
+        let brokers = Set(places.flatMap { view[$0]?.replicas ?? [] }).sorted().filter {
+            view.brokers[BrokerID($0)] != nil
+        }
+        let call = MessageCall(AdminRequests.describeLogDirs(of: places))
+        let results = try connection.exchange(
+            brokers.map { (call, .broker(BrokerID($0))) }, withinMs: Self.timeoutMs)
+        var counts: [Int32: [TopicPartition: Int64]] = [:]
+        for case (let broker, .success(let response)) in zip(brokers, results) {
+            for (place, replica) in response.replicas {
+                counts[broker, default: [:]][place] = replica.offsetsToDownload
+            }
+        }
+        var progress = Progress()
+        for place in places {
+            for broker in view[place]?.replicas ?? [] {
+                let count = counts[broker]?[place] ?? -1
+                if count < 0 || view[place]?.isr.contains(broker) != true {
+                    progress.awaitedBrokers.insert(broker)
+                }
+                progress.offsetCount += max(0, count)
+            }
+        }
+        return progress
+    }
+}

@@ -1,0 +1,195 @@
+import Admin
+import Client
+import Messages
+import Metadata
+import Records
+import Vocabulary
+
+/// `topic restore`: copies a topic's committed records from a restore point into a new topic, at their offsets.
+///
+/// The new topic is a mirror until it is complete. So no producer can write to it, and the ends of its logs are the
+/// checkpoint from which an interrupted restore continues. A lease keeps the point's objects meanwhile.
+package struct TopicRestore {
+    private static let originPrefix: String = "restore"
+
+    package let point: RestorePoints.Point
+    /// An earlier run has created the topic.
+    package let isResumed: Bool
+    /// Reads an expired point, and skips what is missing or corrupt.
+    package var isForced: Bool = false
+    /// These replace the topic's stored configs.
+    package var configs: [(name: String, value: String)] = []
+    private let points: RestorePoints
+    private let target: String
+
+    private var connection: any MetadataConnection { points.connection }
+    package var source: RestorePoints.Topic { point.topics[0] }
+    private var origin: String { "\(Self.originPrefix)/\(point.history)/\(point.name)/\(source.topicId)" }
+
+    /// Changes nothing.
+    package init(of name: String, as target: String, at time: Int64?, from points: RestorePoints) throws {
+        (self.points, self.target) = (points, target)
+        let existing = try Self.configs(of: target, points.connection)
+        isResumed = existing != nil
+        if let existing {
+            let words = (existing[MirrorConfig.source] ?? "").split(separator: "/").map(String.init)
+            guard words.count == 4, words[0] == Self.originPrefix, let history = UUID128(words[1]) else {
+                throw BackupError(
+                    "topic \(target) exists; restore under another name with --as, or delete it first")
+            }
+            point = try points.find(named: words[2], of: history, topic: name)
+            guard point.topics.first.map({ "\($0.topicId)" }) == words[3],
+                try time == nil || points.find(at: time).name == point.name
+            else {
+                throw BackupError(
+                    "topic \(target) is an unfinished restore of another topic or time; delete it, or choose another name with --as"
+                )
+            }
+        } else {
+            point = try points.find(at: time, topic: name)
+        }
+        guard point.topics.count == 1 else {
+            throw ClientError.malformed("the response does not have the topic")
+        }
+    }
+
+    /// Nil if the topic does not exist.
+    private static func configs(of topic: String, _ connection: any MetadataConnection) throws -> [String:
+        String]?
+    {
+        do {
+            return Dictionary(
+                try connection.configs(AdminRequests.topicResource, topic).map { ($0.name, $0.value ?? "") }
+            ) { $1 }
+        } catch ClientError.broker(.unknownTopicOrPartition, _) {
+            return nil
+        }
+    }
+
+    /// - Parameters:
+    ///   - progress: receives the bytes that this run has copied.
+    ///   - didSkip: receives what `isForced` has left out.
+    package func run(progress: (Int64) -> Void, didSkip: (String) -> Void) throws {
+        _ = try read { _ in }
+        if !isResumed { try create() }
+        var byteCount: Int64 = 0
+        for index in source.partitions.indices {
+            try copy(TopicPartition(topic: target, partition: Int32(index)), didSkip: didSkip) {
+                byteCount += $0
+                progress(byteCount)
+            }
+        }
+        try connection.alter(
+            AdminRequests.alterTopicConfigs(
+                target, set: [(MirrorConfig.promoted, origin)], delete: [MirrorConfig.source]))
+        // It expires anyway.
+        _ = try? read { $0.releasesLease = true }
+    }
+
+    private func read(_ fill: (inout ReadRestorePointRequest) -> Void) throws -> ReadRestorePointResponse {
+        try points.read(point) {
+            ($0.topicId, $0.leaseHolder, $0.force) = (source.topicId, target, isForced)
+            fill(&$0)
+        }
+    }
+
+    private func create() throws {
+        let dropped = MirrorConfig.names + [TieringConfig.download] + configs.map(\.name)
+        let kept = source.configs.filter { !dropped.contains($0.name) }.map {
+            (name: $0.name, value: $0.value)
+        }
+        let request = AdminRequests.createTopics(
+            [target], partitions: Int32(source.partitions.count),
+            replicationFactor: min(
+                source.replicationFactor, Int16(clamping: try connection.refresh(topics: []).brokers.count)),
+            configs: kept + configs + [(MirrorConfig.source, origin)], validateOnly: false)
+        for result in try connection.call(request).topics where result.errorCode != 0 {
+            _ = try? read { $0.releasesLease = true }
+            try ResourceError.check(result.errorCode, result.errorMessage, target)
+        }
+    }
+
+    private func copy(_ place: TopicPartition, didSkip: (String) -> Void, didCopy: (Int64) -> Void) throws {
+        let stored = source.partitions[Int(place.partition)]
+        var next: Int64?
+        while next ?? -1 < stored.endOffset {
+            try connection.retrying {
+                // After a failure, the batches may have been appended or not.
+                let offset = try next.take() ?? end(of: place)
+                guard offset < stored.endOffset else { return next = offset }
+                let (run, damage) = try run(of: place, from: offset)
+                try append(run, to: place)
+                for reason in damage { didSkip("offsets \(offset) to \(run.end - 1) of \(place): \(reason)") }
+                next = run.end
+                didCopy(Int64(run.bytes.count))
+            }
+        }
+        guard stored.startOffset > 0 else { return }
+        try connection.retrying {
+            let results = try OffsetOperations(connection).deleteRecords(
+                before: [(place, stored.startOffset)], at: try leader(of: place),
+                timeoutMs: connection.retryMs / 2)
+            for (_, code) in results { try ClientError.check(code.rawValue, "\(place)") }
+        }
+    }
+
+    private func run(of place: TopicPartition, from offset: Int64) throws -> (MirrorRun, damage: [String]) {
+        let stored = source.partitions[Int(place.partition)]
+        var gap = MirrorRun(at: offset)
+        guard offset >= stored.startOffset else {
+            gap.skip(to: stored.startOffset)
+            return (gap, [])
+        }
+        let page = try read { ($0.partition, $0.offset) = (place.partition, offset) }
+        guard !page.records.isEmpty else {
+            gap.skip(to: page.nextOffset > offset ? page.nextOffset : stored.endOffset)
+            return (gap, page.damage)
+        }
+        let aborted = page.abortedTransactions.map {
+            FetchedPartition.Aborted(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
+        }
+        let chunk = FetchedChunk(
+            place: place, bytes: page.records, from: Offset(offset), before: nil,
+            highWatermark: Offset(stored.endOffset), aborted: aborted)
+        return (try chunk.mirrored().run, [])
+    }
+
+    private func leader(of place: TopicPartition) throws -> BrokerID {
+        if connection.leader(of: place) == .none { try connection.refresh(topics: [target]) }
+        guard case let leader = connection.leader(of: place), leader != .none else {
+            throw ClientError.broker(.leaderNotAvailable, "\(place) has no leader")
+        }
+        return leader
+    }
+
+    private func end(of place: TopicPartition) throws -> Int64 {
+        _ = try leader(of: place)
+        do {
+            return try OffsetOperations(connection).require([place], at: ListOffsetsRequest.latest)[place]
+                ?? 0
+        } catch let error as PartitionError {
+            throw error.cause
+        }
+    }
+
+    private func append(_ run: MirrorRun, to place: TopicPartition) throws {
+        var (request, topic, data) = (
+            ProduceRequest(), ProduceRequest.TopicProduceData(), ProduceRequest.PartitionProduceData()
+        )
+        (data.index, data.records) = (place.partition, run.bytes)
+        (topic.name, topic.partitionData) = (target, [data])
+        (request.acks, request.timeoutMs, request.topicData) = (
+            -1, Int32(clamping: connection.retryMs / 2), [topic]
+        )
+        let response = try connection.call(
+            request, to: .broker(try leader(of: place)), versionMin: 3, versionMax: 12)
+        guard let result = response.responses.first?.partitionResponses.first else {
+            throw ClientError.malformed("no result for the partition")
+        }
+        // An earlier attempt has appended it, and may not be committed yet.
+        let code: ErrorCode =
+            result.errorCode == ErrorCode.offsetOutOfRange.rawValue
+            ? .offsetNotAvailable : .of(result.errorCode)
+        try ClientError.check(code.rawValue, result.errorMessage)
+    }
+}

@@ -1,0 +1,96 @@
+import ArgumentParser
+import BackupAdmin
+import ClientRuntime
+import CommandSupport
+import JSONValues
+import Messages
+import Metadata
+import Vocabulary
+
+struct TopicRestoreCommand: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "restore", abstract: "Bring a deleted or trimmed topic back from a restore point.",
+        discussion: """
+            Creates the topic with its old partitions and configs, and copies its committed records to their old \
+            offsets. It is read-only until that is done. After an interruption, run the command again. Without \
+            --at, it uses the last point that has records of the topic. Group positions are not restored.
+
+            The topic's retention applies again afterwards. Raise it with --config to keep old records.
+
+            Examples:
+              needletail topic restore orders
+              needletail topic restore orders --at ago:2h --as orders-before-trim --config retention.ms=-1
+            """)
+
+    @Argument(help: "The topic's name in the restore point.") var name: String
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var selection: PointOptions
+    @Option(
+        name: .customLong("as"),
+        help: ArgumentHelp("The name of the new topic. (default: the old one)", valueName: "name"))
+    var newName: String?
+    @Option(
+        name: .shortAndLong,
+        help: ArgumentHelp("Replace a config of the topic. May be repeated.", valueName: "name=value"))
+    var config: [ConfigPair] = []
+    @Flag(help: "Use an expired point, and skip the segments that are missing or corrupt.") var force: Bool =
+        false
+    @Flag(help: "Show what would return, and change nothing.") var dryRun: Bool = false
+    @Flag(help: "Print JSON.") var json: Bool = false
+
+    func validate() throws {
+        if let topic = [name, newName ?? name].first(where: TopicName.isInternal) {
+            throw ValidationError("\(topic) is an internal topic. Only 'cluster restore' brings it back.")
+        }
+    }
+
+    func run() throws {
+        let (session, target) = (try AdminSession(connection), newName ?? name)
+        let needs = "alter and cluster-action on the cluster, and all operations on the topic"
+        var restore = try explainingBackupErrors(needs: needs) {
+            try TopicRestore(of: name, as: target, at: selection.at, from: selection.points(session))
+        }
+        (restore.isForced, restore.configs) = (force, config.map { ($0.name, $0.value) })
+        let (point, partitions) = (restore.point, restore.source.partitions)
+        let total = partitions.reduce(0) { $0 + $1.remoteBytes }
+        for warning in point.warnings { complain("warning: \(warning)") }
+        var skipped: [String] = []
+        if !dryRun {
+            try session.allow(.change)
+            // It trims only the topic that it has created.
+            session.waiveConfirmation()
+            if restore.isResumed { complain("continuing the restore of \(target)") }
+            var lines = ProgressLines()
+            try explainingBackupErrors(needs: needs) {
+                try restore.run {
+                    lines.report("copied \(sizeText($0)) of \(sizeText(total))")
+                } didSkip: {
+                    skipped.append($0)
+                    complain("warning: skipped \($0)")
+                }
+            }
+        }
+        guard json else {
+            print(
+                "\(dryRun ? "would restore" : "restored") \(name)\(target == name ? "" : " as \(target)"), as of \(exactTimeText(point.timestamp))"
+            )
+            let rows = partitions.enumerated().map {
+                ["\($0)", "\($1.startOffset)", "\($1.endOffset)", sizeText($1.remoteBytes)]
+            }
+            return printTable([["partition", "start", "end", "size"]] + rows)
+        }
+        let rows = partitions.enumerated().map {
+            JSON.object([
+                ("partition", .int(Int64($0))), ("start", .int($1.startOffset)), ("end", .int($1.endOffset)),
+                ("remoteBytes", .int($1.remoteBytes)),
+            ])
+        }
+        print(
+            JSON.object([
+                ("topic", .string(target)), ("from", .string(name)), ("timestamp", .int(point.timestamp)),
+                ("dryRun", .bool(dryRun)),
+                ("partitions", .array(rows)), ("warnings", .strings(point.warnings)),
+                ("skipped", .strings(skipped)),
+            ]))
+    }
+}

@@ -1,0 +1,111 @@
+package import Ports
+package import Vocabulary
+
+/// Collects the batches that precede a log, in a directory beside it, and then puts them in front of it.
+/// A start removes the directory. All methods block.
+package final class LogPrefix {
+    private static let unsyncedBytesMax: Int = 32 << 20
+
+    private let staged: Log
+    private var unsyncedBytes: Int = 0
+
+    /// - Parameter start: the base offset of the first batch.
+    package init(
+        of partition: TopicPartition, _ topicID: TopicID, config: LogConfig, on disk: any Disk, start: Offset,
+        now: Timestamp
+    )
+        throws(DiskError)
+    {
+        var config = config
+        (config.preallocate, config.reserveStepBytes) = (false, 0)
+        staged = Log(
+            disk: disk, checkpoints: nil, topicPartition: partition, topicID: topicID, config: config,
+            startOffset: start,
+            directory: "\(topicID)-\(partition.partition).download" + LogDirectory.deletedSuffix)
+        if disk.exists(staged.directory) { try disk.removeDirectory(staged.directory) }
+        try disk.createDirectory(staged.directory)
+        try staged.store.createSegment(at: start, now: now)
+        staged.store.syncs.directoryCreated()
+        staged.publish()
+    }
+
+    package var endOffset: Offset { staged.endOffset }
+
+    package func append(_ batches: [UInt8], now: Timestamp) throws(LogError) {
+        _ = try staged.appendAsFollower(batches, now: now)
+        unsyncedBytes += batches.count
+        if unsyncedBytes >= Self.unsyncedBytesMax { try sync() }
+    }
+
+    /// Call before `prepend`, so that it holds the log's lock only briefly.
+    package func sync() throws(LogError) {
+        do { try staged.makeDurable() } catch { throw .disk(error) }
+        unsyncedBytes = 0
+    }
+
+    /// - Parameters:
+    ///   - start: the log's new start offset, which is within these batches.
+    ///   - aborted: the aborted transactions that were open at `endOffset`.
+    package func prepend(to log: Log, start: Offset, aborted: [AbortedTransaction], now: Timestamp)
+        throws(LogError)
+    {
+        guard endOffset == log.firstSegmentOffset, staged.active.size > 0, log.disk === staged.disk else {
+            throw .stale
+        }
+        let indexed =
+            aborted.isEmpty
+            ? []
+            : try log.reader.consumerBatches(
+                from: log.startOffset, maxBytes: 1, bound: log.endOffset, tellsAborted: true
+            ).aborted
+        try staged.close()
+        do throws(DiskError) {
+            try log.finishSyncs()
+            try log.makeDurable()
+            try log.store.prepend(staged.store, now: now)
+            let replay = ProducerReplay(log, now: now)
+            // A replica that began to copy in the middle of a transaction has indexed only its later part.
+            if !aborted.allSatisfy(indexed.contains) {
+                try replay.rebuildAbortedIndexes()
+                try log.store.flushActiveIndexes()
+            }
+            log.sequencer.restore(log.sequencer.producers, lastAborted: try replay.lastAborted())
+            var epochs = staged.sequencer.epochs
+            for entry in log.sequencer.epochs.entries {
+                _ = epochs.assign(entry.epoch, startOffset: entry.startOffset)
+            }
+            log.sequencer.setEpochs(epochs, changedFrom: log.endOffset)
+            log.publish()
+            try log.makeDurable()
+        } catch {
+            throw .disk(error)
+        }
+        try log.lowerStart(to: start)
+    }
+
+    /// Call at the end, with or without `prepend`.
+    package func discard() {
+        staged.store.close()
+        try? staged.disk.removeDirectory(staged.directory)
+    }
+}
+
+extension Log {
+    /// At or before `startOffset`.
+    package var firstSegmentOffset: Offset { segments[0].baseOffset }
+
+    /// For an offset that the first segment holds. Blocks.
+    package func lowerStart(to start: Offset) throws(LogError) {
+        guard start >= firstSegmentOffset, start < startOffset else { return }
+        do throws(DiskError) {
+            try store.manifest.discard()
+            try checkpoints?.lowerStart(topicPartition, topicID, to: start)
+            sequencer.setStart(start)
+            sequencer.dropEpochsBeforeStart()
+            publish()
+            try store.updateManifest(force: true)
+        } catch {
+            throw .disk(error)
+        }
+    }
+}

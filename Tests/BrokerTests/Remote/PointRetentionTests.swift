@@ -1,0 +1,49 @@
+import Metadata
+import RemoteLog
+import Testing
+import Vocabulary
+
+struct PointRetentionTests {
+    private static let (minute, day): (Int64, Int64) = (60_000, 86_400_000)
+    private let topic = UUID128(high: 1, low: 2)
+
+    private func point(_ id: Int64, at ms: Int64, topics: Set<TopicID> = []) -> PointRetention.Summary {
+        PointRetention.Summary(
+            name: sortableText(id) + "-1", time: Timestamp(milliseconds: ms), topics: topics)
+    }
+
+    @Test func `by default only the newest and the last complete point stay`() {
+        let points = (1...4).map { point($0, at: $0) }
+        #expect(PointRetention(points, completeID: 4, retentionMs: 0, now: 2).kept.map(\.id) == [4])
+        let partial = PointRetention(points, completeID: 2, retentionMs: 0, now: 9)
+        #expect(partial.kept.map(\.id) == [2, 4] && partial.nextExpiry == nil)
+    }
+
+    @Test func `the points of a week are few, evenly thinned, and include a deleted topic's last`() {
+        let (step, week) = (4 * Self.minute, 7 * Self.day)
+        var kept: [PointRetention.Summary] = []
+        let count = 10 * Self.day / step
+        for id in 1...count {
+            kept.append(point(id, at: id * step, topics: id <= 1501 ? [topic] : []))
+            kept =
+                PointRetention(
+                    kept, completeID: id, retentionMs: week, now: Timestamp(milliseconds: id * step)
+                ).kept
+        }
+        let ages = kept.map { count * step - $0.time.milliseconds }
+        #expect(kept.count < 120 && kept.contains { $0.id == 1501 })
+        #expect(ages[0] >= week && ages[1] < week)
+        #expect(zip(ages, ages.dropFirst()).allSatisfy { $0 - $1 <= step + $0 / 8 })
+    }
+
+    @Test func `an idle cluster keeps the point before a deletion for the whole period`() {
+        let points = [point(1, at: 0), point(2, at: 30 * Self.day)]
+        let retention = PointRetention(
+            points, completeID: 2, retentionMs: Self.day, now: Timestamp(milliseconds: 30 * Self.day + 1))
+        #expect(retention.kept.count == 2 && retention.nextExpiry?.milliseconds == 31 * Self.day)
+        #expect(
+            PointRetention(
+                points, completeID: 2, retentionMs: Self.day, now: Timestamp(milliseconds: 31 * Self.day)
+            ).kept.map(\.id) == [2])
+    }
+}
