@@ -56,12 +56,14 @@ struct DroppedTailTests {
         #expect(stored.log.endOffset == 9 && stored.home.checkpoints.savedTails.isEmpty)
     }
 
-    @Test func `without a journal, a whole last batch with a bad checksum is saved as a corrupt replica`()
+    @Test func `a whole last batch with a bad checksum is saved, and may be a torn write`()
         throws
     {
         try change(segment: 8) { $0[$0.count - 1] ^= 1 }
         let stored = try StoredPartition(disk)
         #expect(stored.log.endOffset == 9 && stored.home.checkpoints.savedTails.replicas.count == 1)
+        let reopened = try StoredPartition(disk).home.checkpoints.savedTails
+        #expect(reopened.replicas.map(\.replica.mayBeTornWrite) == [true])
     }
 
     @Test func `later segments stay in place if there is no room to save them`() throws {

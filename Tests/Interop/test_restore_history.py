@@ -3,6 +3,7 @@
 import json
 import shutil
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from confluent_kafka import Producer
@@ -124,9 +125,7 @@ def test_verification_finds_corruption_and_an_interrupted_restore_continues(star
     wait_restore_point(cluster)
     assert "no damage" in cluster.tool("cluster", "restore", "--verify")
     path, intact = next((p, data) for p, data in contents(bucket, "*/topics/*/*/*.log").items() if values[40] in data)
-    cluster.crash()
     path.write_bytes(intact.replace(b"40.xxx", b"40.yxx"))
-    cluster.start()
     result = json.loads(cluster.tool("cluster", "restore", "--verify", "--json", code=1).splitlines()[0])
     assert [(found["partition"], path.name in found["reason"]) for found in result["damage"]] == [("t-0", True)]
     for name in "copy", "rest":
@@ -137,7 +136,11 @@ def test_verification_finds_corruption_and_an_interrupted_restore_continues(star
     assert rest[0] == values[0] and rest[-1] == values[-1] and values[40] not in rest
     path.write_bytes(intact)
     time.sleep(0.6)  # The broker remembers a failed read for half a second.
-    assert "continuing" in cluster.tool("topic", "restore", "t", "--as", "copy")
+    assert "restore of topic copy is unfinished" in cluster.tool("cluster", "status", code=1)
+    wait_restore_point(cluster)
+    assert "No restore point has records" in cluster.tool("topic", "restore", "copy", "--as", "half", code=1)
+    assert "continuing" in cluster.tool("topic", "restore", "t", "--as", "copy", "--config", "retention.ms=987654321")
+    assert "retention.ms=987654321" in cluster.tool("topic", "describe", "copy")
     assert cluster.values("copy") == {0: values}
 
 
@@ -252,12 +255,18 @@ def test_a_recovery_from_old_metadata_continues_with_the_newer_manifests(start, 
     cluster.write("unknown", {0: [b"value"]})
     wait_restore_point(cluster)
     eventually(lambda: not known & set(contents(bucket)), timeout=30, what="the collection")
+    cluster.tool("config", "set", "--cluster", "remote.storage.restore.retention.ms=3600000")
+    wait_collection(cluster)
+    wait_collection(cluster)
     cluster.crash()
     done = needletail("cluster", "recover", str(survivor.write_properties()), "--yes")
     assert done.returncode == 0 and "newer restore point" in done.stdout, done.stdout + done.stderr
     survivor.start(40)
     assert cluster.values("t") == {0: [*values, b"later"]}
     history = done.stdout.split("--history=")[1][:22]
+    cluster.tool("config", "set", "--cluster", "remote.storage.restore.retention.ms=3600000")
+    cluster.tool("cluster", "restore", "--original-is-gone", "--force")
+    wait_collection(cluster)
     cluster.tool("topic", "restore", "unknown", f"--history={history}")
     assert cluster.values("unknown") == {0: [b"value"]}
 
@@ -276,6 +285,7 @@ def test_disabling_tiering_first_downloads_the_remote_records_to_every_replica(s
     cluster.tool("topic", "trim", "t", "--before", 3, "--yes")
     cluster.tool("topic", "reassign", "t", "--replicas", "1,3", "--wait")
     assert "tiering is off" in cluster.tool("topic", "disable-tiering", "t")
+    assert "remote.log.delete.on.disable" not in cluster.tool("topic", "describe", "t")
     assert "nothing was changed" in cluster.tool("topic", "disable-tiering", "t")
     cluster.write("t", {0: [b"next"]})
     eventually(lambda: not holds(bucket, values[20]), timeout=60, what="the collection")
@@ -285,3 +295,26 @@ def test_disabling_tiering_first_downloads_the_remote_records_to_every_replica(s
         cluster.tool("topic", "reassign", "t", "--replicas", replicas, "--wait")
         assert cluster.values("t") == {0: [*values[3:], b"kept", b"next"]}
         assert offset(cluster, "t", EARLIEST_LOCAL) == 3 and offset(cluster, "t", LAST_TIERED) == -1
+
+
+def test_disabling_tiering_waits_for_a_leader_that_is_still_being_restored(start, bucket, tmp_path):
+    original, values = start(), numbered(5)
+    original.create("t", [[1]], COMPACTED)
+    producer = Producer(original.client_config())
+    for value in values:
+        producer.produce("t", value, value)
+    assert producer.flush(30) == 0
+    wait_restore_point(original)
+    original.crash()
+    segments = contents(bucket, "*/topics/*/*/*.log")
+    for path, data in segments.items():
+        path.write_bytes(bytes(len(data)))
+    restored = start(at=tmp_path / "new")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}")
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(restored.tool, "topic", "disable-tiering", "t")
+        is_waiting = not wait([command], timeout=3).done
+        for path, data in segments.items():
+            path.write_bytes(data)
+        assert "tiering is off" in command.result() and is_waiting
+    assert restored.values("t") == {0: values}

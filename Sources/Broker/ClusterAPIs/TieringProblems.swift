@@ -46,6 +46,11 @@ extension [DescribeClusterResponse.TieringProblem] {
                 "The restored records of history \(source.history) are no longer at \(source.url ?? "remote.storage.url")."
             )
         }
+        if loop.configs.hasRemoteStorage {
+            for topic in image.topicsByName where MirrorConfig.isBeingRestored(topic.name, in: image) {
+                add("unfinished_topic_restore", "The restore of topic \(topic.name) is unfinished.")
+            }
+        }
         let schedule = image.remote.schedule
         if let history = schedule.restoring {
             add("unfinished_restore", "The restore from history \(history) is unfinished.")

@@ -11,6 +11,8 @@ package struct BucketCatchUp {
     package private(set) var newer: (history: UUID128, time: Timestamp)?
     /// Topics with records in that point, of which the survivor lacks some or all partitions.
     package private(set) var unknownTopics: [String] = []
+    /// Topics with open transactions in that point, whose coordinator may not know them.
+    package private(set) var topicsInTransactions: [String] = []
 
     package init() {}
 
@@ -38,6 +40,11 @@ package struct BucketCatchUp {
         ) {
             isTiered($0) && (point.behind[$0] == nil || stored.remote[$0]?.manifest != nil)
         }
+        topicsInTransactions = Set(
+            stored.remote.uploadedPartitions.filter {
+                isTiered($0) && stored.remote[$0]?.manifest?.openTransactions ?? 0 > 0
+            }.compactMap { image.topic($0.topic)?.name }
+        ).sorted()
         unknownTopics = Set(
             stored.remote.uploadedPartitions.filter { !isTiered($0) }.compactMap { stored.topic($0.topic) }
                 .filter { !$0.isInternal }.map(\.name)

@@ -15,7 +15,8 @@ package struct RemoteIndex {
     }
 
     func item(_ name: ObjectName, _ content: RemoteItem.Content, _ range: ObjectRange) -> RemoteItem {
-        RemoteItem(partition: partition, name: name, content: content, range: range)
+        RemoteItem(
+            partition: partition, name: name, content: content, range: range, cacheScope: objects.cacheScope)
     }
 
     func root() throws(RemoteError) -> RemoteManifest {

@@ -23,6 +23,8 @@ package struct RemoteItem: Hashable, Sendable {
     package let range: ObjectRange
     /// For a part of a block, the checksum of the bytes before it, which that of `range` continues.
     var seed: UInt32 = 0
+    /// See `RemoteObjects.cacheScope`.
+    var cacheScope: UInt64 = 0
 
     package var key: String {
         let kind: BucketLayout.Kind =

@@ -32,6 +32,8 @@ package final class RemoteObjects {
     package var readAhead: [RemoteItem] = []
     /// Where other histories are, if not where the metadata says.
     package var sources: [RemoteSource]?
+    /// Only operations with the same value share cached items. One that must read the bucket itself takes a new value.
+    package var cacheScope: UInt64 = 0
     let cache: RemoteCache
     private(set) var now: Instant
     /// Safe from eviction, so that each repetition gets further.

@@ -44,9 +44,11 @@ struct EvidenceElection {
     var winner: Winner? {
         let candidates = electable.filter { isCandidate($0.broker) }
         guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
-        // A candidate that has dropped its tail confirms nothing.
-        let isCertain =
-            candidates.count { $0.log.condition != .refilling } > 1 || candidate.log.condition == .verified
+        // A candidate that has dropped its tail can confirm only one that has not. A refilling one confirms nothing.
+        let isConfirmed =
+            candidates.count { $0.log.condition != .refilling } > 1
+            && candidates.contains { !$0.log.mayBeIncomplete }
+        let isCertain = isConfirmed || candidate.log.condition == .verified
         let awaited = expected.filter { !isCertain || isLive($0) }
         guard awaited.isEmpty || candidate.hasWaited || rules.allowsEmptied else { return nil }
 
@@ -73,7 +75,7 @@ struct EvidenceElection {
         let isLossKnown = reports.contains {
             $0.log.highWatermark > best.log.end && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
         }
-        let lostCount = reports.count - electable.count { $0.log.condition != .refilling }
+        let lostCount = reports.count - electable.count { !$0.log.mayBeIncomplete }
         // With write caching, every replica may have lost its tail to a power failure.
         if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
             return winner(best, isUnclean: rules.cachesWrites)
@@ -90,7 +92,7 @@ struct EvidenceElection {
         // The high watermark that such a replica reports can be seconds old.
         let hasUnreadLog =
             (!isCertain || !isCandidate(best.broker))
-            && reports.contains { $0.log.condition == .corrupt || $0.log.condition == .refilling }
+            && reports.contains { $0.log.condition == .corrupt || $0.log.mayBeIncomplete }
         return Winner(
             broker: best.broker, isUnclean: isUnclean,
             isUnverified: !isCertain && !silent.isEmpty || hasUnreadLog,

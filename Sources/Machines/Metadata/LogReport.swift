@@ -13,6 +13,8 @@ package struct LogReport: Equatable, Sendable {
         case refusedTruncation
         /// The log was lost and re-created, and has not been in the ISR since.
         case refilling
+        /// Like `restarted`, and recovery has dropped a tail that may be a torn write or damage. Needs `retainedPoints`.
+        case droppedTail
     }
 
     package struct EpochEnd: Equatable, Sendable {
@@ -49,6 +51,9 @@ package struct LogReport: Equatable, Sendable {
         self.highWatermark = highWatermark
         self.epochs = epochs
     }
+
+    /// The replica knows that it may lack records which it had.
+    var mayBeIncomplete: Bool { condition == .refilling || condition == .droppedTail }
 
     var lastEpoch: LeaderEpoch { epochs.first?.epoch ?? .unknown }
 

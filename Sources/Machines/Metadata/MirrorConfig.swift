@@ -8,6 +8,12 @@ package enum MirrorConfig {
     /// The former `source`, so that a restarted mirror can tell a promoted topic from an unrelated one.
     package static let promoted: String = "mirror.promoted"
     package static let names: [String] = [promoted, source]
+    /// What `source` begins with while `topic restore` fills the topic.
+    package static let restorePrefix: String = "restore"
+
+    package static func isBeingRestored(_ topic: String, in image: ClusterImage) -> Bool {
+        image.config(.topic(topic))[source]?.hasPrefix(restorePrefix + "/") == true
+    }
 
     /// Older brokers would let producers write to a mirror.
     static func checkCreation(

@@ -48,6 +48,12 @@ package struct TieringExit {
             AdminRequests.alterTopicConfigs(
                 topic, set: [(TieringConfig.enable, "false"), (TieringConfig.deleteOnDisable, "true")],
                 delete: [TieringConfig.download]))
+        // It would disarm the guard of a topic that is tiered again. Those that are tiered by default need it.
+        let names = try connection.configs(AdminRequests.topicResource, topic).filter { $0.value != nil }.map(
+            \.name)
+        if TopicName.isInternal(topic) || names.contains(SchemaConfig.managed) { return }
+        try connection.alter(
+            AdminRequests.alterTopicConfigs(topic, set: [], delete: [TieringConfig.deleteOnDisable]))
     }
 
     private func poll() throws -> Progress {

@@ -10,8 +10,6 @@ import Vocabulary
 /// The new topic is a mirror until it is complete. So no producer can write to it, and the ends of its logs are the
 /// checkpoint from which an interrupted restore continues. A lease keeps the point's objects meanwhile.
 package struct TopicRestore {
-    private static let originPrefix: String = "restore"
-
     package let point: RestorePoints.Point
     /// An earlier run has created the topic.
     package let isResumed: Bool
@@ -24,7 +22,9 @@ package struct TopicRestore {
 
     private var connection: any MetadataConnection { points.connection }
     package var source: RestorePoints.Topic { point.topics[0] }
-    private var origin: String { "\(Self.originPrefix)/\(point.history)/\(point.name)/\(source.topicId)" }
+    private var origin: String {
+        "\(MirrorConfig.restorePrefix)/\(point.history)/\(point.name)/\(source.topicId)"
+    }
 
     /// Changes nothing.
     package init(of name: String, as target: String, at time: Int64?, from points: RestorePoints) throws {
@@ -33,11 +33,18 @@ package struct TopicRestore {
         isResumed = existing != nil
         if let existing {
             let words = (existing[MirrorConfig.source] ?? "").split(separator: "/").map(String.init)
-            guard words.count == 4, words[0] == Self.originPrefix, let history = UUID128(words[1]) else {
+            guard words.count == 4, words[0] == MirrorConfig.restorePrefix, let history = UUID128(words[1])
+            else {
                 throw BackupError(
                     "topic \(target) exists; restore under another name with --as, or delete it first")
             }
-            point = try points.find(named: words[2], of: history, topic: name)
+            do {
+                point = try points.find(named: words[2], of: history, topic: name)
+            } catch ClientError.broker(.resourceNotFound, _) {
+                throw BackupError(
+                    "topic \(target) is an unfinished restore, and its restore point is not there any more. If it is in another bucket, add --from. Otherwise delete the topic, or keep what was copied by deleting its config \(MirrorConfig.source)"
+                )
+            }
             guard point.topics.first.map({ "\($0.topicId)" }) == words[3],
                 try time == nil || points.find(at: time).name == point.name
             else {
@@ -71,7 +78,11 @@ package struct TopicRestore {
     ///   - didSkip: receives what `isForced` has left out.
     package func run(progress: (Int64) -> Void, didSkip: (String) -> Void) throws {
         _ = try read { _ in }
-        if !isResumed { try create() }
+        if !isResumed {
+            try create()
+        } else if !configs.isEmpty {
+            try connection.alter(AdminRequests.alterTopicConfigs(target, set: configs, delete: []))
+        }
         var byteCount: Int64 = 0
         for index in source.partitions.indices {
             try copy(TopicPartition(topic: target, partition: Int32(index)), didSkip: didSkip) {

@@ -47,10 +47,9 @@ final class BackupCommands {
         }
         guard copy != nil else { return }
         if copy?.isComplete == true { checkCopy() }
+        let client = BlockingClient(cluster: cluster)
         cluster.require("tiered topics can be deleted") {
-            _ = CommandSession.run(in: cluster) {
-                try $0.call(AdminRequests.deleteTopics([Self.copyName], timeoutMs: 1000))
-            }
+            _ = client.call(AdminRequests.deleteTopics([Self.copyName], timeoutMs: 1000), version: 5)
             return cluster.state(of: Self.copyName) == nil ? nil : cluster.standing
         }
         // They would keep the point for hours: the release may have been lost.

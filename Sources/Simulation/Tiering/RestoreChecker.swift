@@ -111,7 +111,9 @@ struct RestoreChecker {
             if entry.confirmedAtMs < momentMs && !isBehind
                 || entry.transaction == nil && offset < offsets.last ?? 0
             {
-                throw Violation("a restore has everything before its point", details)
+                throw Violation(
+                    "a restore has everything before its point",
+                    "\(details); it was acknowledged \(momentMs - entry.confirmedAtMs) ms before the point")
             }
         }
     }

@@ -119,6 +119,8 @@ final class RecordLedger {
                 throw Violation(
                     "records keep their offsets", "offset \(own) has record \(id) and had \(other)")
             }
+            // What was acknowledged is the earlier copy.
+            if own > entries[id].offset ?? own { entries[id].confirmedAtMs = .max }
             (entries[id].offset, end) = (max(own, entries[id].offset ?? 0), max(end, own + 1))
         }
         return entries[record.id]

@@ -4,7 +4,7 @@ import Vocabulary
 /// What follows the first invalid byte above the recovery point, and is about to be truncated.
 ///
 /// A power loss leaves such a tail, of which nothing was acknowledged. So does damage to batches that were fsynced after
-/// the last checkpoint, and only a journal can rule that out. Without one, the saved copy counts as a corrupt replica.
+/// the last checkpoint or journal entry. The files cannot tell these apart, so the tail is saved.
 struct DroppedTail {
     private let log: Log
     private let offset: Offset
@@ -29,6 +29,11 @@ struct DroppedTail {
         }
     }
 
+    /// The checkpointed high watermark lies above its start.
+    var wasCommitted: Bool {
+        offset < log.checkpoints?.marks(of: log.topicPartition, log.topicID).highWatermark ?? 0
+    }
+
     /// - Returns: the warning for the operator.
     /// - Throws: `LogError.corrupted` if the tail is likely to be acknowledged, and there is no room for the copy.
     @_optimize(none)
@@ -38,11 +43,12 @@ struct DroppedTail {
             + "truncated \(validBatchCount) later batch(es) that were not known to be durable"
         // The quorum verifies the metadata log, and write caching promises nothing about a power loss.
         guard let tails = log.checkpoints?.savedTails, !start.cachesWrites else { return warning }
-        // Until it is in sync again, this replica is no evidence in an election. The copy is then released.
-        let replica =
-            start.acceptsMissingSegments || start.hadJournal
+        // Until it is in sync again, this replica is weak evidence in an election. The copy is then released.
+        var replica =
+            start.acceptsMissingSegments
             ? nil : SavedReplica(reading: log.directory, of: log.topicID, on: log.disk)
-        let isLikelyAcknowledged = hasValidLaterSegment && !start.hadJournal
+        replica?.mayBeTornWrite = !wasCommitted
+        let isLikelyAcknowledged = hasValidLaterSegment || wasCommitted
         let isUnresolved = isLikelyAcknowledged || replica != nil
         do throws(DiskError) {
             let name = try SavedTailWriter.save(

@@ -199,7 +199,6 @@ package final class LogDirectory: Sendable {
             recoveryPoint: marks.recoveryPoint, logStartOffset: marks.startOffset,
             durableOffset: completion.withLock { $0?.durableOffsets[.init(partition: partition, topicID: topicID)] }, clean: wasClean)
         start.mayHaveHole = hasUnreportedLoss
-        start.hadJournal = !hasUnreportedLoss && completion.withLock { $0 != nil }
         return start
     }
 

@@ -7,8 +7,6 @@ package struct RecoveryStart: Equatable, Sendable {
     package var logStartOffset: Offset?
     /// The journal, which completed the log's files, says that everything below was there for good.
     package var durableOffset: Offset?
-    /// The directory had a journal, so nothing was acknowledged above `durableOffset` and the recovery point.
-    package var hadJournal = false
     /// The directory was shut down cleanly: `recoveryPoint` is the log's end.
     package var clean: Bool
     /// There is no other replica to repair from: open with what is left and warn, instead of throwing `corrupted`.

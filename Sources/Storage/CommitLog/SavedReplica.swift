@@ -7,6 +7,10 @@ package struct SavedReplica: Equatable, Sendable {
     package let topicID: TopicID
     /// Its last leader epoch, or an earlier one.
     package let lastEpoch: LeaderEpoch
+    /// Only a tail was saved, of which nothing is known to be committed.
+    package var mayBeTornWrite: Bool = false
+
+    private static let tornRow: String = "torn 1"
 
     package init(topicID: TopicID, lastEpoch: LeaderEpoch) {
         (self.topicID, self.lastEpoch) = (topicID, lastEpoch)
@@ -20,14 +24,19 @@ package struct SavedReplica: Equatable, Sendable {
         self.init(topicID: topicID, lastEpoch: LeaderEpoch(rows?.last.flatMap { Int32($0[0]) } ?? -1))
     }
 
-    package func encode() -> [UInt8] { CheckpointText.encode(["\(topicID) \(lastEpoch)"]) }
+    package func encode() -> [UInt8] {
+        CheckpointText.encode(["\(topicID) \(lastEpoch)"] + (mayBeTornWrite ? [Self.tornRow] : []))
+    }
 
     /// Nil for the empty marker of a saved tail.
     package static func decode(_ bytes: [UInt8]) -> SavedReplica? {
-        guard let row = CheckpointText.decode(bytes, fields: 2)?.first, let topicID = TopicID(String(row[0])),
+        guard let rows = CheckpointText.decode(bytes, fields: 2), let row = rows.first,
+            let topicID = TopicID(String(row[0])),
             let epoch = Int32(row[1])
         else { return nil }
-        return SavedReplica(topicID: topicID, lastEpoch: LeaderEpoch(epoch))
+        var replica = SavedReplica(topicID: topicID, lastEpoch: LeaderEpoch(epoch))
+        replica.mayBeTornWrite = rows.last?.joined(separator: " ") == tornRow
+        return replica
     }
 
     /// Empties the marker, after which only the operator can resolve the directory. Blocks.

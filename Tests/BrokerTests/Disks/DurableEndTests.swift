@@ -45,6 +45,6 @@ struct DurableEndTests {
         try crash { $0 += [UInt8](repeating: 0, count: 4096) + later }
         #expect(try harness.intactRecords(in: "t") == 20_001)
         let tails = try #require(harness.broker.disks[1].savedTails)
-        #expect(!tails.isEmpty && tails.unresolved.isEmpty && tails.replicas.isEmpty)
+        #expect(!tails.isEmpty && tails.unresolved.isEmpty)
     }
 }

@@ -99,9 +99,13 @@ package struct PartitionTier {
 
     // MARK: - Downloading evicted records
 
-    /// How many offsets this replica, or the leader that it last heard from, has only in the bucket.
+    /// How many offsets this replica, or the leader that it last heard from, has only in the bucket. It is -1 while
+    /// the replica also lacks the newest of them, as after a restore.
     package var evictedCount: Int64 {
         partition.standing.withLock { standing in
+            guard !standing.tier.isRestoring,
+                standing.reader?.endOffset ?? -1 >= standing.tier.log?.requiredEnd ?? 0
+            else { return -1 }
             guard standing.tier.hasRemoteRecords, let start = standing.tier.log?.start else { return 0 }
             let leaderStart = standing.role == .leader ? 0 : standing.tier.leaderStart
             return max(0, max(standing.reader?.startOffset ?? 0, leaderStart) - start)

@@ -16,7 +16,8 @@ struct LogReporter {
         /// The high watermark before the loss.
         var highWatermark: Offset
         /// Nothing of the log is left.
-        let isTotal: Bool
+        var isTotal: Bool
+        var hasDroppedTail: Bool = false
     }
 
     private let broker: BrokerID
@@ -64,9 +65,11 @@ struct LogReporter {
         losses[key] = Loss(highWatermark: highWatermark, isTotal: isTotal)
     }
 
-    /// The log is an unfinished copy, begun after a loss that an earlier run of the broker reported.
-    mutating func noteUnfinishedCopy(of key: TopicIDPartition) {
-        losses[key] = Loss(highWatermark: losses[key]?.highWatermark ?? 0, isTotal: true)
+    /// The log has not been in the ISR since this or an earlier run of the broker saved it, or its tail.
+    mutating func noteUnfinishedCopy(of key: TopicIDPartition, mayBeTornWrite: Bool) {
+        var loss = losses[key] ?? Loss(highWatermark: 0, isTotal: false)
+        if mayBeTornWrite { loss.hasDroppedTail = true } else { loss.isTotal = true }
+        losses[key] = loss
     }
 
     private mutating func watch(_ key: TopicIDPartition, in image: ClusterImage) {
@@ -119,6 +122,10 @@ struct LogReporter {
             } else if var report = replica(key)?.logReport(in: state.leaderEpoch) {
                 if report.condition == .restarted {
                     report.highWatermark = max(report.highWatermark, former)
+                    if losses[key]?.hasDroppedTail == true {
+                        report.condition =
+                            image.metadataVersion >= .retainedPoints ? .droppedTail : .refilling
+                    }
                     if losses[key]?.isTotal == true { report.condition = .refilling }
                 }
                 if refusals[key] != nil { report.condition = .refusedTruncation }

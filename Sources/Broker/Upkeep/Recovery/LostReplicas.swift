@@ -134,7 +134,8 @@ final class LostReplicas {
         }
         for case let directory? in loop.directories.map(\.directory) {
             for (name, saved) in directory.checkpoints.savedTails.replicas {
-                reporter.noteUnfinishedCopy(of: saved.partition(inDirectory: name))
+                reporter.noteUnfinishedCopy(
+                    of: saved.partition(inDirectory: name), mayBeTornWrite: saved.mayBeTornWrite)
             }
             guard let reason = directory.rollback(from: image) else { continue }
             if image.brokers.count > 1 {

@@ -198,7 +198,8 @@ final class LogMove: Work, @unchecked Sendable {
             try log.takeProducers(of: original)
         }
         try sync(log)
-        try directory.checkpoints.noteInPlace([(partition.id, partition.topicID)])
+        let marks = LogMarks(recoveryPoint: log.recoveryPoint, highWatermark: 0)
+        try directory.checkpoints.note([(partition.id, partition.topicID, marks)], seenAfter: .max)
         try directory.checkpoints.willDelete(partition.id, partition.topicID, below: log.startOffset)
         try directory.markComplete(partition.id)
         isCopyComplete = true

@@ -7,8 +7,8 @@ import Vocabulary
 /// Deletes the objects that are older than the oldest restore point that stays, unless it or a leased one refers to them.
 /// Later manifests cannot refer to them either: see `ObjectName`. Older points go last, so an interrupted collection is repeated.
 final class ObjectCollection {
-    /// The lease that expires first, if there is any.
-    typealias Outcome = Result<(holder: UUID128, expiry: Timestamp)?, RemoteError>
+    /// The lease that expires first, and `sourceExpiry`.
+    typealias Outcome = Result<((holder: UUID128, expiry: Timestamp)?, Timestamp?), RemoteError>
 
     private static let concurrency: Int = 8
     /// Once in so many points a changed partition is listed in full, for objects that a deposed leader wrote late.
@@ -39,6 +39,8 @@ final class ObjectCollection {
     private var partitions: Set<TopicIDPartition> = []
     /// Why a partition was skipped. The oldest point then stays, so that the next collection returns to it.
     private var skipReason: RemoteError?
+    /// When the retention of a source's restore points ends. Until then, nothing of it is deleted.
+    private var sourceExpiry: Timestamp?
 
     init(
         upTo name: String, expired: Set<String>, later: [PointRetention.Summary], of history: UUID128,
@@ -62,8 +64,10 @@ final class ObjectCollection {
                 + found.remote.sources.filter(\.isOwned).map(loop.broker.remote.located)
             inSequence(owned.dropFirst(), dropIfRetired) { [self] in
                 inSequence(owned.dropFirst(), dropIfShared) { [self] in
-                    inSequence(owned[...], readPoints) { [self] in
-                        inSequence(owned[...], findPartitions, then: sweepPartitions)
+                    inSequence(owned.dropFirst(), dropIfRetained) { [self] in
+                        inSequence(owned[...], readPoints) { [self] in
+                            inSequence(owned[...], findPartitions, then: sweepPartitions)
+                        }
                     }
                 }
             }
@@ -83,6 +87,25 @@ final class ObjectCollection {
                     [("history", "\(source.history)"), ("reason", "\(error)")])
             }
             next()
+        }
+    }
+
+    /// The earlier points of a source are kept for as long as this cluster's own. They also use its sources.
+    @_optimize(none)
+    private func dropIfRetained(_ source: RemoteSource, then next: @escaping () -> Void) {
+        let retentionMs = loop.configs.remote.pointRetentionMs
+        guard retentionMs > 0, owned.contains(source) else { return next() }
+        steps.list(BucketLayout(source.history).points, at: source.url) { [self] points in
+            guard points.count > 1, let newest = points.last else { return next() }
+            steps.onDataLoss { _ in next() }.point(newest, at: source.url) { [self] point, _ in
+                let (sum, isEndless) = point.time.milliseconds.addingReportingOverflow(retentionMs)
+                let expiry = Timestamp(milliseconds: isEndless ? .max : sum)
+                if expiry > loop.turn.now.expiryTime, let index = owned.firstIndex(of: source) {
+                    owned.removeSubrange(1...index)
+                    sourceExpiry = expiry
+                }
+                next()
+            }
         }
     }
 
@@ -221,9 +244,9 @@ final class ObjectCollection {
         inSequence(owned.dropFirst(), { [self] source, next in claim(on: source).renew { _ in next() } }) {
             [self] in
             if let skipReason { return completion.take()?(.failure(skipReason)) ?? () }
-            if previous != nil { return completion.take()?(.success(firstLease)) ?? () }
+            if previous != nil { return completion.take()?(.success((firstLease, sourceExpiry))) ?? () }
             steps.send(.put(sweptKey, []), at: nil) { [self] _ in
-                completion.take()?(.success(firstLease))
+                completion.take()?(.success((firstLease, sourceExpiry)))
             }
         }
     }

@@ -86,7 +86,11 @@ package struct PointCatalogue {
             if let time { return finder.point(of: history, at: time) { finish($0, topic: topic, or: "") } }
             finder.newest(
                 of: history,
-                where: { stored in topic.map { !Self.topics(of: stored, named: $0).isEmpty } ?? true }
+                where: { stored in
+                    guard let topic else { return true }
+                    return !Self.topics(of: stored, named: topic).isEmpty
+                        && !MirrorConfig.isBeingRestored(topic, in: stored.image)
+                }
             ) {
                 let hint =
                     loop.image.remote.sources.last.map {
@@ -123,6 +127,7 @@ package struct PointCatalogue {
         finder.isExpired(stored) { isExpired in
             var entry = Entry(stored, isExpired: isExpired)
             entry.warnings = stored.warnings(about: name == nil ? nil : topics[0].id)
+            if name != nil { entry.warnings += stored.gaps(in: topics[0]) }
             entry.topics = topics.map { topic in
                 var configs = image.config(.topic(topic.name))
                 for (name, value) in defaults where configs[name] == nil { configs[name] = value }

@@ -135,8 +135,9 @@ final class PointExpiry {
         ) { [self] result in
             switch result {
             case .failure(let error): steps.fail(error)
-            case .success(let lease):
-                (outcome.lease, collectedUpTo) = (lease, lease == nil ? oldest : nil)
+            case .success(let (lease, sourceExpiry)):
+                (outcome.lease, collectedUpTo) = (lease, lease == nil && sourceExpiry == nil ? oldest : nil)
+                outcome.nextExpiry = [outcome.nextExpiry, sourceExpiry].compactMap { $0 }.min()
                 thin()
             }
         }.start()

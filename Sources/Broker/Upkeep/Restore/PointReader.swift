@@ -41,6 +41,7 @@ package final class PointReader {
     private unowned let loop: ControlEnvironment
     private var opened: (point: StoredPoint, at: Instant)?
     private var renewal: (key: String, at: Instant)?
+    private var checkCount: UInt64 = 0
 
     package init(loop: ControlEnvironment) { self.loop = loop }
 
@@ -139,8 +140,9 @@ package final class PointReader {
         let (from, sources) = (max(wanted, log.start), stored.sources)
         func verify(segmentsMax: Int) {
             var check = ManifestCheck(from: from)
-            steps.run { objects throws(RemoteError) in
-                objects.sources = sources
+            checkCount += 1
+            steps.run { [checkCount] objects throws(RemoteError) in
+                (objects.sources, objects.cacheScope) = (sources, checkCount)
                 try check.run(RemoteIndex(key, manifest, objects), segmentsMax: segmentsMax)
             } then: {
                 // An error that has passed must not skip records.

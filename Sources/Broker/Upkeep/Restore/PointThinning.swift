@@ -36,16 +36,16 @@ struct PointThinning {
     ) {
         var sweeps: [TopicIDPartition: PartitionSweep] = [:]
         for key in logs.uploadedPartitions where logs[key]?.manifest != before?.logs[key]?.manifest {
-            // An entry that was carried over, or has no manifest, says nothing about still earlier points.
-            let exact =
-                before?.point.behind[key] == nil
-                ? before?.logs[key]?.manifest?.metadataOffset(in: history) : nil
+            // An entry that was carried over, or has no manifest, says nothing about still earlier points. But that of a
+            // partition which is behind can also be younger than its point.
+            let used = before?.logs[key]?.manifest?.metadataOffset(in: history)
+            let exact = before?.point.behind[key] == nil ? used : nil
+            let floor = exact ?? max(used ?? -1, earlier.flatMap(BucketLayout.offset) ?? -1)
             sweeps[key] = PartitionSweep(
                 partition: key, manifest: logs[key]?.manifest,
                 others: later.manifests(of: key, olderThan: logs[key]?.manifest, in: history),
                 pointID: later[0].id, owned: [RemoteSource(history: history, url: nil, point: nil)],
-                floor: Canary.thinsEarlierPoints.isChosen
-                    ? -1 : exact ?? earlier.flatMap(BucketLayout.offset) ?? -1)
+                floor: Canary.thinsEarlierPoints.isChosen ? -1 : floor)
         }
         // Only compaction and a short retention leave segments behind. Otherwise the manifests are all that goes.
         let listed = sweeps.filter { key, sweep in

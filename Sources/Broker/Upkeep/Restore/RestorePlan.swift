@@ -97,7 +97,7 @@ package struct RestorePlan {
                 bytes += log.manifest?.byteCount ?? 0
                 if log.manifest == nil, log.start.value >= RestorePoint.unknownEnd { hasUnknownEnd = true }
                 if configs["remote.log.copy.disable"] != nil {
-                    skipped += log.manifest.map { log.restoredEnd - $0.end - $0.openTransactions } ?? 0
+                    skipped += log.skippedOffsets
                 }
             }
             records.append(.partitionCreated(key, state))
@@ -112,9 +112,7 @@ package struct RestorePlan {
             )
         }
         if skipped > 0 {
-            warnings.append(
-                "The last \(skipped) offsets of \(topic.name) were not uploaded, because of remote.log.copy.disable."
-            )
+            warnings.append(StoredPoint.warning(ofSkipped: skipped, in: topic.name))
         }
         let lowered = "Replication factors are lowered to \(brokerCount), the number of registered brokers."
         if factor > brokerCount, !warnings.contains(lowered) { warnings.append(lowered) }

@@ -31,6 +31,28 @@ struct StoredPoint {
         point.defaults.filter { target.topic("", $0).value != $1 }
     }
 
+    /// What a copy of the topic would lack, though the point is complete.
+    func gaps(in topic: TopicState) -> [String] {
+        var lines: [String] = []
+        if MirrorConfig.isBeingRestored(topic.name, in: image) {
+            lines.append("At that point, \(topic.name) was itself an unfinished restore.")
+        }
+        if image.config(.topic(topic.name))["remote.log.copy.disable"] != nil,
+            case let count = (0..<topic.partitionCount).reduce(
+                Int64(0),
+                {
+                    $0 + (image.remote[TopicIDPartition(topic: topic.id, partition: $1)]?.skippedOffsets ?? 0)
+                }), count > 0
+        {
+            lines.append(Self.warning(ofSkipped: count, in: topic.name))
+        }
+        return lines
+    }
+
+    static func warning(ofSkipped count: Int64, in topic: String) -> String {
+        "The last \(count) offsets of \(topic) were not uploaded, because of remote.log.copy.disable."
+    }
+
     /// Names the partitions that are behind, of one topic or of all.
     func warnings(about topic: TopicID? = nil) -> [String] {
         let delays: [(RestorePoint.Delay, String)] = [

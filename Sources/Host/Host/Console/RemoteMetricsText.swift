@@ -41,7 +41,7 @@ enum RemoteMetricsText {
             ),
             (
                 "restore_point_age_seconds", Double(values.restorePointAgeMs) / 1000,
-                "Age of the newest restore point, or without one the time since this broker enabled tiered storage."
+                "Age of the newest complete restore point, or without one the time since this broker enabled tiered storage."
             ),
         ]
         for (name, value, help) in gauges { PrometheusText.gauge(&text, "broker_\(name)", help, value) }

@@ -57,6 +57,9 @@ package struct RemoteLogState: Hashable, Sendable {
     /// A replica with a shorter log must be restored from the bucket before it leads.
     package var requiredEnd: Offset { max(end, restoredEnd) }
 
+    /// In a restore point: how many offsets the log had beyond what was uploaded.
+    package var skippedOffsets: Int64 { manifest.map { restoredEnd - $0.end - $0.openTransactions } ?? 0 }
+
     /// Replicas need not keep the records before this offset.
     package var evictableEnd: Offset {
         manifest.map { $0.isBackup ? start : max(start, $0.stableEnd) } ?? start

@@ -138,6 +138,12 @@ struct ClusterRecover: ParsableCommand {
         var lines = [
             "Tiered topics continue from the bucket's newer restore point of \(utcText(milliseconds: time.milliseconds))."
         ]
+        if case let topics = recovery.catchUp.topicsInTransactions, !topics.isEmpty {
+            lines.append(
+                "It has open transactions in \(topics.joined(separator: ", ")), which can block read_committed consumers. "
+                    + "After the start, abort those that 'needletail transaction list --hanging --silent-for 0' shows."
+            )
+        }
         if case let topics = recovery.catchUp.unknownTopics, !topics.isEmpty {
             lines.append(
                 "It also has records of \(topics.joined(separator: ", ")) that this broker knows nothing of. "
