@@ -158,14 +158,15 @@ struct EvidenceElectionTests {
     }
 
     @Test(arguments: [LogReport.Condition.droppedTail, .restarted])
-    func `a torn write confirms only an intact candidate`(second: LogReport.Condition) throws {
+    func `a torn write makes the election wait for all replicas, and raises no alarm`(
+        second: LogReport.Condition
+    ) throws {
         var cluster = try outage(inSyncMin: 2)
         try cluster.restart(1, 2, 3)
-        try cluster.report(1, [0: 10])
         try cluster.report(2, [0: 20], .droppedTail)
-        #expect(try cluster.report(3, [0: 30], second) == 3)
-        let state = try cluster.partition("t")
-        #expect((state.unverifiedEpoch == state.leaderEpoch) == (second == .droppedTail))
+        #expect(try cluster.report(3, [0: 30], second) == .none)
+        #expect(try cluster.report(1, [0: 100]) == 1)
+        #expect(try cluster.partition("t").unverifiedEpoch == nil)
     }
 
     @Test func `unclean elections wait too, so a stale replica that starts first does not win`() throws {

@@ -44,11 +44,9 @@ struct EvidenceElection {
     var winner: Winner? {
         let candidates = electable.filter { isCandidate($0.broker) }
         guard let candidate = mostComplete(candidates) else { return winnerWithoutCandidate }
-        // A candidate that has dropped its tail can confirm only one that has not. A refilling one confirms nothing.
-        let isConfirmed =
-            candidates.count { $0.log.condition != .refilling } > 1
-            && candidates.contains { !$0.log.mayBeIncomplete }
-        let isCertain = isConfirmed || candidate.log.condition == .verified
+        // A candidate that has dropped its tail confirms nothing.
+        let isCertain =
+            candidates.count { !$0.log.mayBeIncomplete } > 1 || candidate.log.condition == .verified
         let awaited = expected.filter { !isCertain || isLive($0) }
         guard awaited.isEmpty || candidate.hasWaited || rules.allowsEmptied else { return nil }
 
@@ -89,10 +87,11 @@ struct EvidenceElection {
     private func winner(_ best: Entry, isUnclean: Bool, isCertain: Bool = false) -> Winner {
         let committed = min(best.log.highWatermark, best.log.end)
         let incomplete = reports.filter { $0.log.commonEnd(with: best.log) ?? $0.log.end < committed }
-        // The high watermark that such a replica reports can be seconds old.
+        // The high watermark that such a replica reports can be seconds old. A dropped tail does not count, because
+        // a power loss can tear the same write on every replica.
         let hasUnreadLog =
             (!isCertain || !isCandidate(best.broker))
-            && reports.contains { $0.log.condition == .corrupt || $0.log.mayBeIncomplete }
+            && reports.contains { $0.log.condition == .corrupt || $0.log.condition == .refilling }
         return Winner(
             broker: best.broker, isUnclean: isUnclean,
             isUnverified: !isCertain && !silent.isEmpty || hasUnreadLog,

@@ -19,6 +19,7 @@ struct BucketCleanup {
     /// The segments in the bucket must not exceed those of the manifests.
     func requireCollection() {
         guard let bucket = cluster.store?.bucket else { return }
+        expireFuturePoints()
         cluster.require("unused objects are deleted", everyMs: 500) {
             for log in logs where log.exists {
                 let manifest = cluster.remoteLog(of: log.id)?.manifest
@@ -37,6 +38,7 @@ struct BucketCleanup {
     func run(refusesDeletes: Bool) {
         guard let store = cluster.store else { return }
         cluster.run(forMs: 10_000) { !store.hasLateRequests }
+        expireFuturePoints()
         if let log = logs.first(where: { $0.exists && $0.spec.policy == .delete }) { deleteRecords(of: log) }
         let directories = topics.flatMap { topic in (0..<topic.partitionCount).map { "\(topic.id)/\($0)" } }
         if refusesDeletes { store.hold(.refusedDeletes) }
@@ -62,6 +64,21 @@ struct BucketCleanup {
         cluster.require("tiered topics can be deleted") {
             _ = client.call(request, version: 5)
             return topics.first { cluster.state(of: $0.name) != nil }?.name
+        }
+    }
+
+    /// A point of a clock that was ahead is kept that much longer, unless the operator lowers the retention.
+    private func expireFuturePoints() {
+        guard let bucket = cluster.store?.bucket else { return }
+        let isAhead = bucket.keys { $0.split(separator: "/").contains("restore") }.contains {
+            let point = try? RestorePoint.decode(bucket[$0] ?? [], key: $0).get()
+            return point?.time.milliseconds ?? 0 > cluster.world.wallClockMs + 1000
+        }
+        guard isAhead else { return }
+        let request = AdminRequests.alterConfigs(
+            AdminRequests.brokerResource, "", set: [("remote.storage.restore.retention.ms", "0")], delete: [])
+        cluster.require("the retention of restore points can be lowered") {
+            client.call(request, version: 1)?.responses.first?.errorCode == 0 ? nil : cluster.standing
         }
     }
 

@@ -182,7 +182,8 @@ final class RecordLedger {
         let returned = Set(fetched.records.map(\.offset))
         for offset in fetched.start..<fetched.end where !returned.contains(offset) {
             guard self[offset] != nil, !mayBeCompacted(offset) else { continue }
-            throw Violation("reads have no gaps", "offset \(offset) is missing")
+            throw Violation(
+                "reads have no gaps", "offset \(offset) is missing from \(fetched.start)..<\(fetched.end)")
         }
     }
 }

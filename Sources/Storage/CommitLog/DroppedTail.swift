@@ -30,12 +30,12 @@ struct DroppedTail {
     }
 
     /// The checkpointed high watermark lies above its start.
-    var wasCommitted: Bool {
+    private var wasCommitted: Bool {
         offset < log.checkpoints?.marks(of: log.topicPartition, log.topicID).highWatermark ?? 0
     }
 
     /// - Returns: the warning for the operator.
-    /// - Throws: `LogError.corrupted` if the tail is likely to be acknowledged, and there is no room for the copy.
+    /// - Throws: `LogError.corrupted` if there is no room for the marker, or for a tail that is likely to be acknowledged.
     @_optimize(none)
     func save(_ start: RecoveryStart, now: Timestamp) throws -> String {
         let warning =
@@ -50,16 +50,21 @@ struct DroppedTail {
         replica?.mayBeTornWrite = !wasCommitted
         let isLikelyAcknowledged = hasValidLaterSegment || wasCommitted
         let isUnresolved = isLikelyAcknowledged || replica != nil
-        do throws(DiskError) {
+        func write(_ parts: [SavedTailWriter.Part]) throws(DiskError) -> String {
             let name = try SavedTailWriter.save(
                 parts, of: log.topicPartition, log.topicID, from: offset, isUnresolved: isUnresolved,
-                replica: replica,
-                on: log.disk, now: now)
+                replica: replica, on: log.disk, now: now)
             tails.add(name, isUnresolved ? .unresolved : .expendable, replica: replica)
-            return "\(warning), and saved them in \(name)"
+            return name
+        }
+        do throws(DiskError) {
+            return "\(warning), and saved them in \(try write(parts))"
         } catch {
             guard error.reason == .noSpace else { throw error }
-            guard isLikelyAcknowledged else { return "\(warning); there is no room to save them" }
+            // The marker alone keeps the replica from confirming another.
+            if !isLikelyAcknowledged, replica == nil || (try? write([])) != nil {
+                return "\(warning); there is no room to save them"
+            }
             throw LogError.corrupted(
                 path: parts[0].segment.path, offset: offset, position: parts[0].range.lowerBound,
                 detail:

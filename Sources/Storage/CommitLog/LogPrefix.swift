@@ -2,7 +2,7 @@ package import Ports
 package import Vocabulary
 
 /// Collects the batches that precede a log, in a directory beside it, and then puts them in front of it.
-/// A start removes the directory. All methods block.
+/// A start removes such directories in the background, so each has a new name. All methods block.
 package final class LogPrefix {
     private static let unsyncedBytesMax: Int = 32 << 20
 
@@ -21,7 +21,8 @@ package final class LogPrefix {
         staged = Log(
             disk: disk, checkpoints: nil, topicPartition: partition, topicID: topicID, config: config,
             startOffset: start,
-            directory: "\(topicID)-\(partition.partition).download" + LogDirectory.deletedSuffix)
+            directory: "\(topicID)-\(partition.partition).download-\(now.milliseconds)"
+                + LogDirectory.deletedSuffix)
         if disk.exists(staged.directory) { try disk.removeDirectory(staged.directory) }
         try disk.createDirectory(staged.directory)
         try staged.store.createSegment(at: start, now: now)
@@ -75,7 +76,8 @@ package final class LogPrefix {
                 _ = epochs.assign(entry.epoch, startOffset: entry.startOffset)
             }
             log.sequencer.setEpochs(epochs, changedFrom: log.endOffset)
-            log.publish()
+            // Readers may remember where these batches were in the segments that were evicted.
+            log.publish(afterCompaction: true)
             try log.makeDurable()
         } catch {
             throw .disk(error)

@@ -60,7 +60,7 @@ extension Recovery {
             }
         }
         // A torn write usually leaves the file short. A whole batch with a bad checksum may have been acknowledged.
-        let needsEvidence = (!start.acceptsMissingSegments || tail.wasCommitted) && !start.cachesWrites && check != nil
+        let needsEvidence = !start.cachesWrites && check != nil
         try save(tail, evenIfInvalid: needsEvidence && !endsInside(segment, position))
         report.truncatedBytes += segment.size - position
         try cut(segment, at: position)

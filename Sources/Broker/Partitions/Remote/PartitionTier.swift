@@ -113,16 +113,19 @@ package struct PartitionTier {
     }
 
     /// Blocks.
-    /// - Returns: also the loops to wake.
-    package func extendingBackwards<Value: Sendable>(_ body: (Log) throws(LogError) -> Value) throws(Partition
-        .Failure) -> (Value, UInt64)
-    {
+    package func firstSegment() throws(Partition.Failure) -> (Offset, LogConfig) {
+        try partition.withLog { log, _ in (log.firstSegmentOffset, log.config) }
+    }
+
+    /// Blocks.
+    /// - Returns: the loops to wake.
+    package func extendBackwards(_ body: (Log) throws(LogError) -> Void) throws(Partition.Failure) -> UInt64 {
         try partition.withLog { log, _ throws(LogError) in
             guard !isRestoring, log.config.tiering?.downloads == true else { throw .stale }
-            let value = try body(log)
+            try body(log)
             return partition.standing.withLock { standing in
                 standing.durable.filesSynced(upTo: min(log.syncedOffset, log.endOffset))
-                return (value, standing.durableMoved() | standing.startMoved(to: log.startOffset))
+                return standing.durableMoved() | standing.startMoved(to: log.startOffset)
             }
         }
     }

@@ -48,6 +48,8 @@ final class LogMove: Work, @unchecked Sendable {
     private let rate: ByteRate
     private let now: Timestamp
     /// Of the old log when the copy began: what was copied may have been cut since.
+    /// The highest start offset that the original has had.
+    private var sourceStart: Offset = 0
     private var cuts: Int?
     private var unsynced = 0
     /// Held during a step.
@@ -132,10 +134,13 @@ final class LogMove: Work, @unchecked Sendable {
             return false
         }
         if cuts == nil { cuts = reader.cutCount }
+        sourceStart = max(sourceStart, reader.startOffset)
         let bytes = try next(reader)
         guard reader.cutCount == cuts else { throw .stale }
         if log == nil { log = try begin(bytes, reader) }
         guard let log else { return false }
+        // A download from the bucket has put records in front of the copy.
+        guard reader.startOffset >= sourceStart else { throw .stale }
         if !bytes.isEmpty { try append(bytes, to: log) }
         reached.store(log.endOffset.value, ordering: .relaxed)
         byteCount += bytes.count

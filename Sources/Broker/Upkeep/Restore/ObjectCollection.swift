@@ -98,8 +98,7 @@ final class ObjectCollection {
         steps.list(BucketLayout(source.history).points, at: source.url) { [self] points in
             guard points.count > 1, let newest = points.last else { return next() }
             steps.onDataLoss { _ in next() }.point(newest, at: source.url) { [self] point, _ in
-                let (sum, isEndless) = point.time.milliseconds.addingReportingOverflow(retentionMs)
-                let expiry = Timestamp(milliseconds: isEndless ? .max : sum)
+                let expiry = Timestamp(milliseconds: point.time.milliseconds + retentionMs)
                 if expiry > loop.turn.now.expiryTime, let index = owned.firstIndex(of: source) {
                     owned.removeSubrange(1...index)
                     sourceExpiry = expiry
@@ -143,9 +142,9 @@ final class ObjectCollection {
                 }
                 steps.list(layout.parts, at: source.url) { [self] parts in
                     obsolete.append((parts + points.reversed(), source.url))
-                    if points.isEmpty { return next() }
                     // A history that was just taken over needs a full sweep.
-                    previous = nil
+                    if !points.isEmpty || previous?.source(source.history)?.isOwned != true { previous = nil }
+                    if points.isEmpty { return next() }
                     // Without its marker, an original that returns stops uploading, and keeps its local records.
                     steps.list(layout.cluster, at: source.url, where: { _ in true }) { [self] in
                         steps.delete($0[...], at: source.url, then: next)

@@ -22,6 +22,8 @@ final class PointExpiry {
     private var summaries: [String: PointRetention.Summary] = [:]
     /// The oldest point that stays, once nothing before it is left.
     private var collectedUpTo: String?
+    /// The sources that were searched for since their takeover.
+    private var located: Set<UUID128> = []
 
     init(loop: ControlEnvironment) { self.loop = loop }
 
@@ -32,6 +34,15 @@ final class PointExpiry {
         completion: @escaping (Result<Outcome, RemoteError>) -> Void
     ) {
         guard let newest = schedule.newest else { return completion(.success(Outcome())) }
+        // No read may have shown that its objects have moved.
+        if let source = loop.image.remote.sources.first(where: { $0.isOwned && !located.contains($0.history) }
+        ) {
+            located.insert(source.history)
+            return source.locate(near: nil, on: loop) { [self] in
+                if case .found(let found) = $0 { loop.broker.remote.didLocate(found) }
+                run(schedule, of: history, completion: completion)
+            }
+        }
         var completion = Optional(completion)
         let (layout, steps) = (
             BucketLayout(history), BucketSteps(io: loop.remote) { completion.take()?(.failure($0)) }

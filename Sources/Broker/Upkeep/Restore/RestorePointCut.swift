@@ -66,7 +66,7 @@ final class RestorePointCut {
     /// Elections and restarts end sooner, and are worth waiting for.
     private func mayBePartial(_ schedule: RestoreSchedule) -> Bool {
         failingSince = schedule.problem == nil ? nil : failingSince ?? loop.now
-        return loop.configs.remote.retainsPoints
+        return loop.configs.remote.retainsPoints && !Canary.waitsForEveryUpload.isChosen
             && (schedule.partial != nil
                 || loop.now.milliseconds(since: failingSince ?? loop.now) >= patienceMs)
     }
@@ -222,7 +222,7 @@ final class RestorePointCut {
     }
 
     private func addUnready(_ index: Int, of topic: TopicState, _ reason: String, _ attempt: Attempt) {
-        guard attempt.mayBePartial, !Canary.waitsForEveryUpload.isChosen else { return fail(attempt, reason) }
+        guard attempt.mayBePartial else { return fail(attempt, reason) }
         let key = TopicIDPartition(topic: topic.id, partition: Int32(index))
         let uploadedEnd = loop.image.remote[key]?.requiredEnd ?? 0
         leaveBehind(key, end: uploadedEnd + (topic.isInternal ? 0 : Self.unknownGrowth), attempt)

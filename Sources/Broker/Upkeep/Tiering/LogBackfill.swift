@@ -35,10 +35,10 @@ final class LogBackfill {
 
     private func step(_ objects: RemoteObjects) throws(RemoteError) -> UInt64 {
         guard let remote = partition.tier.log, let manifest = remote.manifest else { throw .local(.stale) }
-        if target == nil { target = try withLog { ($0.firstSegmentOffset, $0.config) }.0 }
+        if target == nil { target = try findTarget() }
         guard let (end, config) = target, remote.start < end else {
             discard()
-            return try withLog { log throws(LogError) in try log.lowerStart(to: remote.start) }.1
+            return try extendLog { log throws(LogError) in try log.lowerStart(to: remote.start) }
         }
         let (index, from) = (RemoteIndex(partition.key, manifest, objects), prefix?.endOffset ?? remote.start)
         // Retention has overtaken the download.
@@ -65,16 +65,20 @@ final class LogBackfill {
         let aborted = try index.aborted(in: end..<end + 1).filter { $0.firstOffset < end }
         try RemoteError.wrapping { () throws(LogError) in try prefix?.sync() }
         defer { discard() }
-        return try withLog { log throws(LogError) in
+        return try extendLog { log throws(LogError) in
             try prefix?.prepend(to: log, start: remote.start, aborted: aborted, now: now)
-        }.1
+        }
     }
 
-    private func withLog<Value: Sendable>(_ body: (Log) throws(LogError) -> Value) throws(RemoteError) -> (
-        Value, UInt64
-    ) {
-        do { return try partition.tier.extendingBackwards(body) } catch {
-            throw .local(error.diskError.map(LogError.disk) ?? .unfitting(error.message))
-        }
+    private func findTarget() throws(RemoteError) -> (end: Offset, config: LogConfig) {
+        do { return try partition.tier.firstSegment() } catch { throw Self.error(error) }
+    }
+
+    private func extendLog(_ body: (Log) throws(LogError) -> Void) throws(RemoteError) -> UInt64 {
+        do { return try partition.tier.extendBackwards(body) } catch { throw Self.error(error) }
+    }
+
+    private static func error(_ failure: Partition.Failure) -> RemoteError {
+        .local(failure.diskError.map(LogError.disk) ?? .unfitting(failure.message))
     }
 }
