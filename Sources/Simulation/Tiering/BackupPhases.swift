@@ -78,8 +78,15 @@ final class BackupPhases {
         cluster.awaitRestorePoint()
         let earlier = options.restoresEarlierPoint ? cluster.restoreSchedule.completeTime?.milliseconds : nil
         topics.resume()
-        steps.background.begin()
-        steps.wait(upToMs: steps.simulation.faultyMs / 2)
+        if options.lastingFault == .stuckPartitions, options.restore == .disaster {
+            // The point to restore is then likely to be partial.
+            store.hold(.stuckPartitions)
+            cluster.run(forMs: 8000) { cluster.restoreSchedule.partial != nil }
+            store.hold(nil)
+        } else {
+            steps.background.begin()
+            steps.wait(upToMs: steps.simulation.faultyMs / 2)
+        }
         guard steps.world.failure == nil else { return }
         if options.restore == .disaster { destroyOriginal() }
         let url = steps.pick([store.options.url, "s3://bucket/restored"])

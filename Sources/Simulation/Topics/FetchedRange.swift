@@ -1,5 +1,6 @@
 import CommitLog
 import Messages
+import Metadata
 import Records
 import Vocabulary
 
@@ -12,7 +13,7 @@ struct FetchedRange {
 
     init(from offset: Int64) { (start, end) = (offset, offset) }
 
-    mutating func add(_ data: FetchResponse.PartitionData, isCompacted: Bool, scratch: CodecScratch)
+    mutating func add(_ data: FetchResponse.PartitionData, mayHaveGaps: Bool, scratch: CodecScratch)
         throws(Violation)
     {
         var filter = AbortFilter(
@@ -21,7 +22,7 @@ struct FetchedRange {
             })
         for batch in try StrictBatch.decodeAll(data.records ?? [], scratch: scratch) {
             let (header, position) = (batch.header, end)
-            guard header.nextOffset > position, isCompacted || header.baseOffset <= position else {
+            guard header.nextOffset > position, mayHaveGaps || header.baseOffset <= position else {
                 throw Violation(
                     "reads have no gaps",
                     "the batch at \(header.baseOffset) is returned at position \(position)")
@@ -45,5 +46,12 @@ extension FetchRequest {
         if topics.last?.topic != id.topic { topics.append(FetchTopic()) }
         topics[topics.count - 1].topic = id.topic
         topics[topics.count - 1].partitions.append(partition)
+    }
+}
+
+extension Cluster {
+    /// A partition that is restored from a partial point continues after a gap.
+    func mayHaveGaps(_ log: RecordLedger) -> Bool {
+        log.spec.isCompacted || newestImage?.remote.sources.isEmpty == false
     }
 }

@@ -30,7 +30,8 @@ struct LogScanner {
                     fetched = FetchedRange(from: start)
                 }
                 cluster.world.check("Fetch of \(id)") { () throws(Violation) in
-                    try fetched.add(data, isCompacted: log.spec.isCompacted, scratch: scratch)
+                    try fetched.add(
+                        data, mayHaveGaps: topic != nil || cluster.mayHaveGaps(log), scratch: scratch)
                 }
                 if data.errorCode == 0, fetched.end >= max(end, data.highWatermark) { return nil }
                 if fetched.end == position { return "\(id) at \(position) of \(end): \(data)" }
