@@ -213,7 +213,7 @@ def test_a_leaderless_partition_holds_back_only_the_partitions_with_transactions
     eventually(lambda: (last := points(original)[-1])["partitionsBehind"] and last["timestamp"] > written, timeout=60)
     eventually(lambda: "newest records of away-0, partner-0" in original.tool("cluster", "status", code=None), 30)
     assert metric(original.running[0], "broker_restore_point_age_seconds") > 2
-    assert [point["partitionsBehind"] for point in points(original) if not point["expired"]][0] == 0
+    assert next(point["partitionsBehind"] for point in points(original) if not point["expired"]) == 0
     original.crash()
     restored = start(at=tmp_path / "new")
     said = restored.tool("cluster", "restore", "--from", f"file://{bucket}")
