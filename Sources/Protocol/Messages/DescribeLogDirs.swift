@@ -16,9 +16,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
     @_optimize(none)
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         let flexible: Bool = version >= 2
-        self.topics = try readNullableArray(
-            frame, &at, version: version, flexible: flexible, elementSizeMin: 3,
-            "DescribeLogDirsRequest.topics")
+        self.topics = try readNullableArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "DescribeLogDirsRequest.topics")
         if flexible {
             try skipTags(frame, &at, "DescribeLogDirsRequest")
         }
@@ -54,8 +52,7 @@ package struct DescribeLogDirsRequest: RequestMessage {
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.topic = try readString(frame, &at, flexible: flexible, "DescribeLogDirsRequest.topics.topic")
-            self.partitions = try readIntegers(
-                frame, &at, flexible: flexible, "DescribeLogDirsRequest.topics.partitions")
+            self.partitions = try readIntegers(frame, &at, flexible: flexible, "DescribeLogDirsRequest.topics.partitions")
             if flexible {
                 try skipTags(frame, &at, "DescribeLogDirsRequest.topics")
             }
@@ -103,9 +100,7 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         if version >= 3 {
             self.errorCode = try readInt16(frame, &at, "DescribeLogDirsResponse.errorCode")
         }
-        self.results = try readArray(
-            frame, &at, version: version, flexible: flexible, elementSizeMin: 5,
-            "DescribeLogDirsResponse.results")
+        self.results = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 5, "DescribeLogDirsResponse.results")
         if flexible {
             try skipTags(frame, &at, "DescribeLogDirsResponse")
         }
@@ -162,30 +157,20 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
-            self.partitionIndex = try readInt32(
-                frame, &at, "DescribeLogDirsResponse.results.topics.partitions.partitionIndex")
-            self.partitionSize = try readInt64(
-                frame, &at, "DescribeLogDirsResponse.results.topics.partitions.partitionSize")
-            self.offsetLag = try readInt64(
-                frame, &at, "DescribeLogDirsResponse.results.topics.partitions.offsetLag")
-            self.isFutureKey = try readBool(
-                frame, &at, "DescribeLogDirsResponse.results.topics.partitions.isFutureKey")
+            self.partitionIndex = try readInt32(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.partitionIndex")
+            self.partitionSize = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.partitionSize")
+            self.offsetLag = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.offsetLag")
+            self.isFutureKey = try readBool(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.isFutureKey")
             if flexible {
-                var tagsLeft: UInt32 = try readUVarint(
-                    frame, &at, "DescribeLogDirsResponse.results.topics.partitions")
-                while let tag = try nextTag(
-                    frame, &at, &tagsLeft, "DescribeLogDirsResponse.results.topics.partitions")
-                {
+                var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeLogDirsResponse.results.topics.partitions")
+                while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeLogDirsResponse.results.topics.partitions") {
                     switch tag.number {
                     case 9000:
-                        self.remoteBytes = try readInt64(
-                            frame, &at, "DescribeLogDirsResponse.results.topics.partitions.remoteBytes")
+                        self.remoteBytes = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.remoteBytes")
                     case 9001:
-                        self.uploadLagBytes = try readInt64(
-                            frame, &at, "DescribeLogDirsResponse.results.topics.partitions.uploadLagBytes")
+                        self.uploadLagBytes = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.uploadLagBytes")
                     case 9002:
-                        self.offsetsToDownload = try readInt64(
-                            frame, &at, "DescribeLogDirsResponse.results.topics.partitions.offsetsToDownload")
+                        self.offsetsToDownload = try readInt64(frame, &at, "DescribeLogDirsResponse.results.topics.partitions.offsetsToDownload")
                     default:
                         at = tag.end
                     }
@@ -256,11 +241,8 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
             self.errorCode = try readInt16(frame, &at, "DescribeLogDirsResponse.results.errorCode")
-            self.logDir = try readString(
-                frame, &at, flexible: flexible, "DescribeLogDirsResponse.results.logDir")
-            self.topics = try readArray(
-                frame, &at, version: version, flexible: flexible, elementSizeMin: 3,
-                "DescribeLogDirsResponse.results.topics")
+            self.logDir = try readString(frame, &at, flexible: flexible, "DescribeLogDirsResponse.results.logDir")
+            self.topics = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 3, "DescribeLogDirsResponse.results.topics")
             if version >= 4 {
                 self.totalBytes = try readInt64(frame, &at, "DescribeLogDirsResponse.results.totalBytes")
                 self.usableBytes = try readInt64(frame, &at, "DescribeLogDirsResponse.results.usableBytes")
@@ -319,11 +301,8 @@ package struct DescribeLogDirsResponse: ResponseMessage {
         @inline(never)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             let flexible: Bool = version >= 2
-            self.name = try readString(
-                frame, &at, flexible: flexible, "DescribeLogDirsResponse.results.topics.name")
-            self.partitions = try readArray(
-                frame, &at, version: version, flexible: flexible, elementSizeMin: 21,
-                "DescribeLogDirsResponse.results.topics.partitions")
+            self.name = try readString(frame, &at, flexible: flexible, "DescribeLogDirsResponse.results.topics.name")
+            self.partitions = try readArray(frame, &at, version: version, flexible: flexible, elementSizeMin: 21, "DescribeLogDirsResponse.results.topics.partitions")
             if flexible {
                 try skipTags(frame, &at, "DescribeLogDirsResponse.results.topics")
             }

@@ -67,11 +67,8 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "DescribeRestorePointsResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "DescribeRestorePointsResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "DescribeRestorePointsResponse.errorMessage")
-        self.points = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 46,
-            "DescribeRestorePointsResponse.points")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "DescribeRestorePointsResponse.errorMessage")
+        self.points = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 46, "DescribeRestorePointsResponse.points")
         try skipTags(frame, &at, "DescribeRestorePointsResponse")
     }
 
@@ -113,22 +110,16 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.clusterId = try readString(
-                frame, &at, flexible: true, "DescribeRestorePointsResponse.points.clusterId")
+            self.clusterId = try readString(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.clusterId")
             self.history = try readUUID(frame, &at, "DescribeRestorePointsResponse.points.history")
-            self.name = try readString(
-                frame, &at, flexible: true, "DescribeRestorePointsResponse.points.name")
+            self.name = try readString(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.name")
             self.timestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.timestamp")
             self.topicCount = try readInt32(frame, &at, "DescribeRestorePointsResponse.points.topicCount")
             self.remoteBytes = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.remoteBytes")
-            self.partitionsBehind = try readInt32(
-                frame, &at, "DescribeRestorePointsResponse.points.partitionsBehind")
+            self.partitionsBehind = try readInt32(frame, &at, "DescribeRestorePointsResponse.points.partitionsBehind")
             self.isExpired = try readBool(frame, &at, "DescribeRestorePointsResponse.points.isExpired")
-            self.warnings = try readStrings(
-                frame, &at, flexible: true, "DescribeRestorePointsResponse.points.warnings")
-            self.topics = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 22,
-                "DescribeRestorePointsResponse.points.topics")
+            self.warnings = try readStrings(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.warnings")
+            self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 22, "DescribeRestorePointsResponse.points.topics")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points")
         }
 
@@ -166,10 +157,8 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.name = try readString(
-                frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.configs.name")
-            self.value = try readString(
-                frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.configs.value")
+            self.name = try readString(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.configs.name")
+            self.value = try readString(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.configs.value")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics.configs")
         }
 
@@ -198,12 +187,9 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.startOffset = try readInt64(
-                frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.startOffset")
-            self.endOffset = try readInt64(
-                frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.endOffset")
-            self.remoteBytes = try readInt64(
-                frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.remoteBytes")
+            self.startOffset = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.startOffset")
+            self.endOffset = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.endOffset")
+            self.remoteBytes = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.remoteBytes")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions")
         }
 
@@ -232,17 +218,11 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.name = try readString(
-                frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.name")
+            self.name = try readString(frame, &at, flexible: true, "DescribeRestorePointsResponse.points.topics.name")
             self.topicId = try readUUID(frame, &at, "DescribeRestorePointsResponse.points.topics.topicId")
-            self.replicationFactor = try readInt16(
-                frame, &at, "DescribeRestorePointsResponse.points.topics.replicationFactor")
-            self.configs = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 3,
-                "DescribeRestorePointsResponse.points.topics.configs")
-            self.partitions = try readArray(
-                frame, &at, version: version, flexible: true, elementSizeMin: 25,
-                "DescribeRestorePointsResponse.points.topics.partitions")
+            self.replicationFactor = try readInt16(frame, &at, "DescribeRestorePointsResponse.points.topics.replicationFactor")
+            self.configs = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeRestorePointsResponse.points.topics.configs")
+            self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 25, "DescribeRestorePointsResponse.points.topics.partitions")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics")
         }
 

@@ -32,8 +32,7 @@ package struct ReadRestorePointRequest: RequestMessage {
         self.partition = try readInt32(frame, &at, "ReadRestorePointRequest.partition")
         self.offset = try readInt64(frame, &at, "ReadRestorePointRequest.offset")
         self.verifyOnly = try readBool(frame, &at, "ReadRestorePointRequest.verifyOnly")
-        self.leaseHolder = try readNullableString(
-            frame, &at, flexible: true, "ReadRestorePointRequest.leaseHolder")
+        self.leaseHolder = try readNullableString(frame, &at, flexible: true, "ReadRestorePointRequest.leaseHolder")
         self.releasesLease = try readBool(frame, &at, "ReadRestorePointRequest.releasesLease")
         self.force = try readBool(frame, &at, "ReadRestorePointRequest.force")
         try skipTags(frame, &at, "ReadRestorePointRequest")
@@ -84,14 +83,11 @@ package struct ReadRestorePointResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "ReadRestorePointResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "ReadRestorePointResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "ReadRestorePointResponse.errorMessage")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "ReadRestorePointResponse.errorMessage")
         self.nextOffset = try readInt64(frame, &at, "ReadRestorePointResponse.nextOffset")
         self.byteCount = try readInt64(frame, &at, "ReadRestorePointResponse.byteCount")
         self.records = try readBytes(frame, &at, flexible: true, "ReadRestorePointResponse.records")
-        self.abortedTransactions = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 17,
-            "ReadRestorePointResponse.abortedTransactions")
+        self.abortedTransactions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 17, "ReadRestorePointResponse.abortedTransactions")
         self.damage = try readStrings(frame, &at, flexible: true, "ReadRestorePointResponse.damage")
         try skipTags(frame, &at, "ReadRestorePointResponse")
     }
@@ -132,10 +128,8 @@ package struct ReadRestorePointResponse: ResponseMessage {
 
         @_optimize(none)
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
-            self.producerId = try readInt64(
-                frame, &at, "ReadRestorePointResponse.abortedTransactions.producerId")
-            self.firstOffset = try readInt64(
-                frame, &at, "ReadRestorePointResponse.abortedTransactions.firstOffset")
+            self.producerId = try readInt64(frame, &at, "ReadRestorePointResponse.abortedTransactions.producerId")
+            self.firstOffset = try readInt64(frame, &at, "ReadRestorePointResponse.abortedTransactions.firstOffset")
             try skipTags(frame, &at, "ReadRestorePointResponse.abortedTransactions")
         }
 

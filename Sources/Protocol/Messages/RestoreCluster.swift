@@ -84,13 +84,11 @@ package struct RestoreClusterResponse: ResponseMessage {
     package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
         self.throttleTimeMs = try readInt32(frame, &at, "RestoreClusterResponse.throttleTimeMs")
         self.errorCode = try readInt16(frame, &at, "RestoreClusterResponse.errorCode")
-        self.errorMessage = try readNullableString(
-            frame, &at, flexible: true, "RestoreClusterResponse.errorMessage")
+        self.errorMessage = try readNullableString(frame, &at, flexible: true, "RestoreClusterResponse.errorMessage")
         self.clusterId = try readString(frame, &at, flexible: true, "RestoreClusterResponse.clusterId")
         self.history = try readUUID(frame, &at, "RestoreClusterResponse.history")
         self.timestamp = try readInt64(frame, &at, "RestoreClusterResponse.timestamp")
-        self.topics = try readArray(
-            frame, &at, version: version, flexible: true, elementSizeMin: 19, "RestoreClusterResponse.topics")
+        self.topics = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 19, "RestoreClusterResponse.topics")
         self.users = try readInt32(frame, &at, "RestoreClusterResponse.users")
         self.acls = try readInt32(frame, &at, "RestoreClusterResponse.acls")
         self.quotas = try readInt32(frame, &at, "RestoreClusterResponse.quotas")
@@ -144,8 +142,7 @@ package struct RestoreClusterResponse: ResponseMessage {
         package init(_ frame: RawSpan, _ at: inout Int, version: Int16) throws(WireError) {
             self.name = try readString(frame, &at, flexible: true, "RestoreClusterResponse.topics.name")
             self.partitions = try readInt32(frame, &at, "RestoreClusterResponse.topics.partitions")
-            self.replicationFactor = try readInt32(
-                frame, &at, "RestoreClusterResponse.topics.replicationFactor")
+            self.replicationFactor = try readInt32(frame, &at, "RestoreClusterResponse.topics.replicationFactor")
             self.remoteBytes = try readInt64(frame, &at, "RestoreClusterResponse.topics.remoteBytes")
             self.hasRecords = try readBool(frame, &at, "RestoreClusterResponse.topics.hasRecords")
             try skipTags(frame, &at, "RestoreClusterResponse.topics")
