@@ -82,7 +82,7 @@ def test_a_saved_replica_is_kept_if_its_unfinished_copy_restarts_and_the_leader_
         segment.write(b"XXXX")
     follower.start(40)
     (saved,) = eventually(lambda: list(follower.log_dirs[0].glob("pair-0.*-truncated")), what="the saved replica")
-    eventually(lambda: list(follower.partition_directory("pair", 0).glob("*.log")), what="the new copy")
+    eventually(lambda: list(follower.log_dirs[0].glob("pair-0/*.log")), what="the new copy")
     follower.stop()
     follower.start(40)
     leader.stop()

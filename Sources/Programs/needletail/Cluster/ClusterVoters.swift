@@ -127,19 +127,20 @@ extension AdminSession {
     /// - Parameter mayBeGone: whether the vote may have been removed already.
     func removeVoter(_ id: Int32, directory: UUID128, mayBeGone: Bool = false, timeoutMs: Int64) throws {
         let limit = now().adding(milliseconds: timeoutMs)
-        var isRetry = false
+        // `call` retries too, so even the first response can follow a request that took effect.
+        var mayHaveApplied = try !mayBeGone && QuorumView(self).partition.voter(id)?.replicaDirectoryId == directory
         while true {
             let response = try call(AdminRequests.removeVoter(id, directory: directory), to: .any)
             let code = ErrorCode.of(response.errorCode)
             if code == .none || code == .voterNotFound && mayBeGone { return }
-            // The earlier request may have taken effect, which the broker that describes the quorum can learn late.
-            guard code.isRetriable || code == .voterNotFound && isRetry, now() < limit else {
+            // The broker that describes the quorum can learn of the removal late.
+            guard code.isRetriable || code == .voterNotFound && mayHaveApplied, now() < limit else {
                 throw Failure.failed("broker \(id): cannot remove its vote: \(brokerProblem(code, response.errorMessage))")
             }
             try pause()
             // A leader that removes itself steps down, and its response may be lost.
             if try QuorumView(self).partition.voter(id) == nil { return }
-            isRetry = true
+            mayHaveApplied = true
         }
     }
 }
