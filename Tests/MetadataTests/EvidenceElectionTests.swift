@@ -114,6 +114,17 @@ struct EvidenceElectionTests {
         #expect(try cluster.report(2, [0: 100], atMs: 60_000) == 2)
     }
 
+    @Test(arguments: [LogReport.Condition.droppedTail, .refilling])
+    func `without a candidate, torn writes leave a leader, but two unfinished copies do not`(
+        condition: LogReport.Condition
+    ) throws {
+        var cluster = try outage(inSyncMin: 1)
+        try cluster.restart(1, 2, 3)
+        try cluster.report(3, [:], committed: 90, .corrupt)
+        try cluster.report(1, [0: 90], condition)
+        #expect(try cluster.report(2, [0: 100], condition) == (condition == .droppedTail ? 2 : .none))
+    }
+
     @Test func `a known loss is left to the operator, whose election takes the longest log`() throws {
         var cluster = try outage(inSyncMin: 1)
         try cluster.restart(1, 2, 3)

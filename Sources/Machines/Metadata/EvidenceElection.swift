@@ -73,7 +73,8 @@ struct EvidenceElection {
         let isLossKnown = reports.contains {
             $0.log.highWatermark > best.log.end && ($0.log.epochs.isEmpty || followsUncleanElection($0.log))
         }
-        let lostCount = reports.count - electable.count { !$0.log.mayBeIncomplete }
+        // A dropped tail does not count, because a power loss can tear the same write on every replica.
+        let lostCount = reports.count - electable.count { $0.log.condition != .refilling }
         // With write caching, every replica may have lost its tail to a power failure.
         if hasAllReports, lostCount <= 1, !isLossKnown || rules.cachesWrites {
             return winner(best, isUnclean: rules.cachesWrites)

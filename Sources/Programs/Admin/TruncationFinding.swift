@@ -15,7 +15,7 @@ enum TruncationFinding {
             return ClusterDiagnosis.Finding(
                 code: "truncated_records",
                 message:
-                    "Broker \(id) truncated records that may have been acknowledged, and saved them in \(paths).",
+                    "Broker \(id) truncated records that may have been acknowledged, and saved them in \(paths), as far as the disk had room.",
                 remedy: "On that broker's host, run 'needletail log replay DIRECTORY' to produce them again, "
                     + "or 'needletail log dismiss DIRECTORY' to give them up. A directory with a "
                     + "partition.metadata file is a whole corrupt replica: first read 'Corrupt replicas' in the manual."
