@@ -23,6 +23,12 @@ struct BalancePlanTests {
         return counts
     }
 
+    @Test func `a partition whose replicas are unknown is left alone`() {
+        let brokers = (1...2).map { BalancePlan.Broker(id: BrokerID($0), rack: nil) }
+        let plan = BalancePlan(brokers: brokers, partitions: partitions([[1], [], [1]]))
+        #expect(plan.moves.count == 1 && plan.partitions[1].replicas.isEmpty)
+    }
+
     @Test func `what is even stays as it is`() {
         let brokers = (1...3).map { BalancePlan.Broker(id: BrokerID($0), rack: nil) }
         let plan = BalancePlan(brokers: brokers, partitions: partitions([[1, 2], [2, 3], [3, 1]]))

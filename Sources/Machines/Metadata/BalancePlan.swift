@@ -188,8 +188,7 @@ package struct BalancePlan {
             hasChanged = false
             for index in partitions.indices {
                 let replicas = partitions[index].replicas
-                let leader = replicas[0]
-                guard let next = replicas.dropFirst().filter({ brokers[$0]?.leaves == false }).min(by: { loads[$0]!.leaders < loads[$1]!.leaders }),
+                guard let leader = replicas.first, let next = replicas.dropFirst().filter({ brokers[$0]?.leaves == false }).min(by: { loads[$0]!.leaders < loads[$1]!.leaders }),
                     loads[leader]!.leaders - loads[next]!.leaders > 1
                 else { continue }
                 count(partitions[index], -1)

@@ -37,18 +37,16 @@ package struct ClusterSurvey {
         let directories = try connection.callAll(AdminRequests.describeLogDirs(of: nil))
         let brokers = try connection.call(AdminRequests.describeCluster(includeFenced: true), to: .any)
             .brokers
-        var leaving: [TopicPartition: [Int32]] = [:]
+        // A move may have begun since the metadata was read, so its replicas come from the same response.
+        var targets: [TopicPartition: [Int32]] = [:]
         for topic in try MoveOperations(connection).ongoing().topics {
             for move in topic.partitions {
-                leaving[TopicPartition(topic: topic.name, partition: move.partitionIndex)] =
-                    move.removingReplicas
+                targets[TopicPartition(topic: topic.name, partition: move.partitionIndex)] =
+                    move.replicas.filter { !move.removingReplicas.contains($0) }
             }
         }
         let replicas = view.sortedTopics.flatMap { view.partitions(of: $0.name) }.map { place in
-            (
-                place,
-                view[place]!.replicas.filter { leaving[place]?.contains($0) != true }.map { BrokerID($0) }
-            )
+            (place, (targets[place] ?? view[place]!.replicas).map { BrokerID($0) })
         }
         self.init(
             brokers: brokers.map { (BrokerID($0.brokerId), $0.rack, $0.isFenced) }, replicas: replicas,
