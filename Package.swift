@@ -145,7 +145,7 @@ let modules: [Module] = [
     Module(layer: .host, name: "CSSL", kind: .system(pkgConfig: "libssl", apt: "libssl-dev")),
     Module(layer: .host, name: "TLS", optimization: .size, uses: ["Vocabulary", "CCrypto", "CSSL"]),
     Module(layer: .host, name: "HTTPClients", optimization: .size, uses: ["Vocabulary", "Platform", "TLS"]),
-    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS"]),
+    Module(layer: .host, name: "ObjectStores", optimization: .size, uses: ["Vocabulary", "Ports", "Cryptography", "CLinux", "CExpat", "JSONValues", "HTTPClients", "Platform", "TLS"]),
     Module(layer: .host, name: "Host", uses: ["Vocabulary", "CLinux", "Platform", "TLS", "Metadata", "Ports", "Messages", "Partitions", "Loops", "Upkeep", "Broker", "Telemetry"],
          packages: ["Logging"]),
     Module(layer: .host, name: "HTTPServing", uses: ["Vocabulary", "CEvent", "Platform", "TLS", "Host"]),
@@ -154,7 +154,7 @@ let modules: [Module] = [
          packages: ["Logging"]),
 
     Module(layer: .simulation, name: "Simulation", optimization: .size, uses: ["Vocabulary", "Ports", "SimulatedDisk", "Records", "CommitLog", "RemoteLog", "Partitions", "Loops", "Quorum", "Upkeep", "Broker", "Wire", "Messages",
-                                    "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication", "JSONValues", "Client", "Admin", "PlacementAdmin", "BackupAdmin"],
+                                    "ZooKeeper", "Consensus", "Coordination", "Metadata", "Cryptography", "Authentication", "JSONValues", "Client", "Admin", "PlacementAdmin", "BackupAdmin", "MirrorCopy", "MirrorTool", "Coordinators"],
          packages: ["HashTreeCollections"]),
 
     Module(layer: .programs, name: "simulate", kind: .program, optimization: .off, uses: ["Vocabulary", "Simulation"], packages: ["ArgumentParser"]),
@@ -224,7 +224,7 @@ let tests: [(name: String, uses: [String])] = [
     ("ClientTests", ["Client", "Cryptography", "Authentication", "Admin", "Messages", "Records", "ZooKeeper", "Wire", "Vocabulary", "MirrorCopy", "BenchLoad"]),
     ("BrokerTests", apis + ["RemoteLog", "UnusedMessages", "Cryptography", "Authentication", "Partitions", "Loops", "Quorum", "Znodes", "Requests", "Replication", "CoordinatorRuntime", "Groups", "Shares", "Transactions", "Upkeep", "Broker", "Client", "SimulatedDisk", "Ports", "CommitLog", "Consensus", "Coordination", "Metadata", "Messages",
                      "Coordinators", "Records", "Wire", "ZooKeeper", "Vocabulary"]),
-    ("SimulationTests", ["Simulation", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
+    ("SimulationTests", ["Simulation", "Messages", "Records", "SimulatedDisk", "Loops", "Quorum", "Broker", "Ports", "Wire", "ZooKeeper", "Vocabulary"]),
     ("NeedletailTests", ["Needletail", "Client", "Records", "Vocabulary"]),
     ("TLSTests", ["TLS", "Vocabulary"]),
     ("ObjectStoresTests", ["ObjectStores", "Ports", "Cryptography", "Platform", "TLS", "Vocabulary", "HTTPClients"]),

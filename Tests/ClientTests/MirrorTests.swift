@@ -78,6 +78,19 @@ struct MirrorTests {
         #expect(copy.runs.map(\.end) == [8] && copy.takeWarnings().count == warnings)
     }
 
+    @Test(arguments: [(Int64(2000), false, 0), (9000, false, 1), (2000, true, 1)])
+    func `a copy that ends with a marker's gap is as old as its last record, or of unknown age`(
+        clock: Int64, isRecordHidden: Bool, warnings: Int
+    ) {
+        var (copy, gap) = (copy(tombstoneRetentionMs: 5000), response([], end: 3))
+        gap.records = gapBatches(2..<3, leaderEpoch: 4)
+        copy.found(targetEnd: 3)
+        copy.found(targetTail: gap, at: start)
+        copy.found(targetTail: isRecordHidden ? gap : response([1], end: 3), at: start)
+        fetch(response([7], end: 8), into: &copy, clock: clock)
+        #expect(copy.runs.map(\.end) == [8] && copy.takeWarnings().count == warnings)
+    }
+
     @Test(arguments: [(Int64(5000), 0), (12_000, 1)])
     func `a first copy warns of a gap only once it has taken longer than the tombstone retention`(
         clock: Int64, warnings: Int

@@ -155,6 +155,12 @@ package enum Canary: UInt8, CaseIterable, Sendable {
         case splitsPartialTransactions = 74
         /// Dropping a restore point deletes objects that an earlier one uses.
         case thinsEarlierPoints = 75
+        /// A mirror copies the records of aborted transactions.
+        case mirrorsAbortedRecords = 76
+        /// A redrive stores its position before its tasks are acknowledged.
+        case storesRedrivePositionEarly = 77
+        /// Each remote read downloads a whole block.
+        case downloadsForEachFetch = 78
 
     /// One bit for each raw value.
     private static let chosen = Atomic<UInt64>(0)

@@ -15,6 +15,7 @@ package struct MirrorCopier: Sendable {
         package let broker: BrokerID
 
         package var side: Side { step == .sourceStart || step == .sourceRecords ? .source : .target }
+        fileprivate var rank: (Int, BrokerID) { (step?.rawValue ?? -1, broker) }
     }
 
     private struct Slot: Sendable {
@@ -112,7 +113,8 @@ package struct MirrorCopier: Sendable {
             }
         }
         var calls: [(Channel, any ClientCall)] = []
-        for (channel, keys) in ready where inFlight[channel] == nil {
+        for (channel, keys) in ready.sorted(by: { $0.key.rank < $1.key.rank }) where inFlight[channel] == nil
+        {
             if channel.step == .sourceRecords, buffered >= Self.bufferedBytesMax || now < nextFetchAt {
                 continue
             }

@@ -78,7 +78,7 @@ extension FetchedChunk {
         self.init(
             place: place, bytes: data.records ?? [], from: Offset(offset), before: nil,
             highWatermark: Offset(data.highWatermark),
-            aborted: (data.abortedTransactions ?? []).map {
+            aborted: (Canary.mirrorsAbortedRecords.isChosen ? [] : data.abortedTransactions ?? []).map {
                 .init(producerID: $0.producerId, firstOffset: Offset($0.firstOffset))
             })
     }

@@ -25,7 +25,7 @@ package struct MirroredTopic: Equatable, Sendable {
 /// copy looks it up and continues there.
 package struct PartitionCopy: Sendable {
     /// The next request that reads for this partition.
-    package enum Step: Hashable, Sendable {
+    package enum Step: Int, Sendable {
         case targetEnd
         /// The target's last record, to check that the source has the same one.
         case targetTail
@@ -115,6 +115,7 @@ package struct PartitionCopy: Sendable {
             guard try check!.read(target: chunk) else { return }
             step = .sourceRecords
             if let tail = check!.tail { tombstones.resume(after: tail.timestamp) }
+            if check!.isTailHidden { tombstones.resume(after: 0) }
             if check!.isComplete { check = nil }
         } catch {
             failed(.malformed("\(error)"), "the target", at: now)

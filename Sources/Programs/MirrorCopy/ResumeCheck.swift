@@ -8,6 +8,8 @@ struct ResumeCheck: Sendable {
     /// The next offset to fetch.
     private(set) var cursor: Int64
     private(set) var tail: RecordFingerprint?
+    /// The search for `tail` has ended at offsets that the target has compacted away.
+    private(set) var isTailHidden: Bool = false
     /// The source has compacted `tail` away.
     private(set) var hasLostTail: Bool = false
     /// The target has no records from here to `end`.
@@ -30,9 +32,11 @@ struct ResumeCheck: Sendable {
             (cursor, gapStart) = (tail.offset, tail.offset + 1)
             return true
         }
-        if let base = try chunk?.offsets()?.lowerBound, base <= cursor, !isCompacted {
+        if let base = try chunk?.offsets()?.lowerBound, base <= cursor {
             (cursor, gapStart) = (base - 1, base)
             if base > 0 { return false }
+        } else if chunk != nil {
+            isTailHidden = true
         }
         cursor = gapStart
         return true

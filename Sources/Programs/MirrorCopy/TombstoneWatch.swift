@@ -9,9 +9,10 @@ struct TombstoneWatch: Sendable {
     private var marks: [(offset: Int64, time: Int64)] = []
     private var hasWarned: Bool = false
 
-    /// After a restart, the timestamp of the last copied record stands in for the time of its read.
+    /// After a restart, the timestamp of the last copied record stands in for the time of its read. Without one,
+    /// any gap is old enough.
     mutating func resume(after timestamp: Int64) {
-        if marks.isEmpty, timestamp >= 0 { marks = [(0, timestamp)] }
+        if marks.isEmpty { marks = [(0, max(0, timestamp))] }
     }
 
     /// - Parameter removed: the first offset that compaction has removed from the response.

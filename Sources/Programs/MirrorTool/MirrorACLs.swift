@@ -39,8 +39,9 @@ final class MirrorACLs {
         }
         if validateOnly { return missing.count }
         // Denials first, so that no client has more access in between than on the source.
-        for bindings in missing.sorted(by: { $0.permission == .deny && $1.permission != .deny }).chunks(
-            of: 5000)
+        for bindings in missing.sorted().sorted(by: { $0.permission == .deny && $1.permission != .deny })
+            .chunks(
+                of: 5000)
         {
             try change { try $0.create(bindings) }
         }

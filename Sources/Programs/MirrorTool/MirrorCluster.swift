@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import Metadata
@@ -89,12 +88,12 @@ struct MirrorCluster {
         }
     }
 
-    func byLeader(_ places: [TopicPartition], _ view: ClusterView) throws(ClientError) -> [BrokerID:
-        [TopicPartition]]
-    {
+    func byLeader(_ places: [TopicPartition], _ view: ClusterView) throws(ClientError) -> [(
+        key: BrokerID, value: [TopicPartition]
+    )] {
         let groups = Dictionary(grouping: places) { view[$0]?.leader ?? .none }
         if let place = groups[.none]?.first { throw .broker(.leaderNotAvailable, "\(place) has no leader") }
-        return groups
+        return groups.sorted { $0.key < $1.key }
     }
 }
 

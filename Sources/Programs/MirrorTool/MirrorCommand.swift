@@ -21,6 +21,22 @@ package struct MirrorCommand: ParsableCommand {
             """,
         subcommands: [MirrorCopy.self, MirrorStatus.self, MirrorPromote.self],
         defaultSubcommand: MirrorCopy.self)
+
+    /// Runs `copy` or `promote` for the simulator.
+    /// - Returns: whether the exit code is 0.
+    package static func run(_ arguments: [String], on host: any MirrorHost) -> Bool {
+        do {
+            switch try? parseAsRoot(arguments) {
+            case let command as MirrorCopy: try command.run(on: host)
+            case let command as MirrorPromote: try command.run(on: host)
+            default: invariantFailed("invalid arguments: \(arguments)")
+            }
+            return true
+        } catch {
+            host.write(error: "error: \((error as? MirrorError)?.message ?? "\(error)")")
+            return false
+        }
+    }
 }
 
 /// Turns the ways in which a mirror command ends into exit codes.
@@ -110,26 +126,28 @@ struct MirrorCopy: ParsableCommand {
 
     func run() throws {
         if !dryRun { try connection.target().allow(.change) }
-        try runMirrorCommand {
-            let link = try MirrorLink(source: source, target: connection, bytesPerSecond: maxRate?.bytes)
-            let report = MirrorReport(asJSON: json)
-            let session = MirrorSession(
-                link, selecting: try NameFilter(included: topic, excluded: excludeTopic),
-                topics: MirrorTopics(
-                    link, replicationFactor: replicationFactor, skippedConfigs: excludeConfig, report: report),
-                groups: try groups.filter().map { MirrorGroups(link, selecting: $0) },
-                acls: noAcls ? nil : MirrorACLs(link, report: report),
-                report: report)
-            let metrics = try metricsListen.flatMap(MirrorMetrics.listener).map(MirrorMetrics.init)
-            defer { metrics?.stop() }
-            link.observer = { metrics?.update($0, report) }
-            try link.connect()
-            let (inventory, missingACLs) = try session.check()
-            if dryRun { return try printPlan(inventory, missingACLs: missingACLs, link) }
-            if once { return try session.copyOnce(intervalMs: interval.milliseconds) }
-            // A signal is how a mirror that follows its source is meant to stop.
-            do { try session.follow(intervalMs: interval.milliseconds) } catch is MirrorLink.Interrupted {}
-        }
+        try runMirrorCommand { try run(on: SocketMirrorHost(source: source, target: connection)) }
+    }
+
+    func run(on host: any MirrorHost) throws {
+        let link = MirrorLink(on: host, timeoutMs: connection.requestTimeout, bytesPerSecond: maxRate?.bytes)
+        let report = MirrorReport(link, asJSON: json)
+        let session = MirrorSession(
+            link, selecting: try NameFilter(included: topic, excluded: excludeTopic),
+            topics: MirrorTopics(
+                link, replicationFactor: replicationFactor, skippedConfigs: excludeConfig, report: report),
+            groups: try groups.filter().map { MirrorGroups(link, selecting: $0) },
+            acls: noAcls ? nil : MirrorACLs(link, report: report),
+            report: report)
+        let metrics = try metricsListen.flatMap(MirrorMetrics.listener).map(MirrorMetrics.init)
+        defer { metrics?.stop() }
+        link.observer = { metrics?.update($0, report) }
+        try link.connect()
+        let (inventory, missingACLs) = try session.check()
+        if dryRun { return try printPlan(inventory, missingACLs: missingACLs, link) }
+        if once { return try session.copyOnce(intervalMs: interval.milliseconds) }
+        // A signal is how a mirror that follows its source is meant to stop.
+        do { try session.follow(intervalMs: interval.milliseconds) } catch is MirrorLink.Interrupted {}
     }
 
     private func printPlan(_ inventory: MirrorInventory, missingACLs: Int, _ link: MirrorLink) throws {

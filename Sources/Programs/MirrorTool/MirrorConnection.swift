@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import MirrorCopy
@@ -22,7 +21,7 @@ final class MirrorConnection: MetadataConnection {
         (self.link, self.side, self.retryMs) = (link, side, retryMs)
     }
 
-    var currentTime: Instant { now() }
+    var currentTime: Instant { link.now }
 
     @discardableResult
     func refresh(topics: [String]?) throws -> ClusterView {

@@ -23,7 +23,7 @@ struct MirrorCoverage {
     /// So this tries a random name, and each name that an ACL denies.
     func checkVisibility(topics: NameFilter, groups: NameFilter?) throws {
         let denials = try MirrorACLs(source.link, report: report).sourceDenials()
-        let random = "needletail-mirror-\(UInt64.random(in: 0 ... .max))"
+        let random = "needletail-mirror-\(source.link.host.randomNumber())"
         func check(_ type: ACLResourceType, _ filter: NameFilter, isHidden: (String) throws -> Bool) throws {
             let noun = type == .topic ? "topic" : "group"
             let isOpenEnded = filter.isOpenEnded

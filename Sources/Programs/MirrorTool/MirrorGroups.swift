@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import MirrorCopy
@@ -160,7 +159,7 @@ final class MirrorGroups {
     private func commit(
         _ commits: [(group: String, offsets: Offsets)], mayExpire: Bool
     ) throws -> [Int: ErrorCode] {
-        let expiry = mayExpire ? now().adding(milliseconds: Self.staleAfterMs) : .distantFuture
+        let expiry = mayExpire ? target.link.now.adding(milliseconds: Self.staleAfterMs) : .distantFuture
         var outcomes: [Int: ErrorCode] = [:]
         try target.retrying {
             // Groups that the target knows need no lookup, so the others cannot make them expire.
@@ -170,7 +169,7 @@ final class MirrorGroups {
             let (known, unknown) = (open[true] ?? [], open[false] ?? [])
             for indices in [known] + unknown.chunks(of: 10) {
                 for index in indices { try target.connection.coordinator(of: commits[index].group.exact) }
-                if now() > expiry { return }
+                if target.link.now > expiry { return }
                 for (index, results) in zip(indices, try target.groups.commit(indices.map { commits[$0] })) {
                     let code = results.first { $0.error != .none }?.error ?? ErrorCode.none
                     if code.isRetriable { throw ClientError.broker(code, "group \(commits[index].group)") }

@@ -1,10 +1,8 @@
 import Admin
 import ArgumentParser
 import Client
-import ClientRuntime
 import CommandSupport
 import MirrorCopy
-import TLS
 import Vocabulary
 import Wire
 
@@ -37,53 +35,38 @@ final class MirrorLink {
     let timeoutMs: Int64
     /// Called at least every 50 ms while the thread waits.
     var observer: ((MirrorCopier) -> Void)?
-    private let drivers: [Side: AdminDriver]
-    private var tokens: [MirrorCopier.Channel: Int] = [:]
-    private var nextSchedule: Instant = now()
+    let host: any MirrorHost
+    private var drivers: [Side: any AdminTransport] = [:]
+    private var tokens: [(channel: MirrorCopier.Channel, token: Int)] = []
+    private var nextSchedule: Instant = Instant(nanoseconds: 0)
 
-    /// - Parameter source: nil for a command that needs only the target.
-    init(source: SourceOptions?, target: ConnectionOptions, bytesPerSecond: Int? = nil) throws {
-        func driver(_ settings: Cluster.Settings, _ tls: TLSContext?) -> AdminDriver {
-            SocketDriver([AdminClient(settings), AdminClient(settings)], tls: tls)
-        }
-        timeoutMs = target.requestTimeout
-        let own = driver(try target.settings(clientID: Self.clientID), try target.config.load().kafkaTLS)
-        var drivers: [Side: AdminDriver] = [.target: own]
-        if let (settings, tls) = try source?.connection(clientID: Self.clientID, timeoutMs: timeoutMs) {
-            drivers[.source] = driver(settings, tls)
-            own.wake(for: drivers[.source]!)
-        }
-        self.drivers = drivers
+    init(on host: any MirrorHost, timeoutMs: Int64, bytesPerSecond: Int? = nil) {
+        (self.host, self.timeoutMs) = (host, timeoutMs)
         copier = MirrorCopier(timeoutMs: timeoutMs, bytesPerSecond: bytesPerSecond)
+        for side in [Side.source, .target] { drivers[side] = host.transport(to: side) }
     }
 
-    private static let clientID: String = "needletail-mirror"
-
+    var now: Instant { drivers[.target]!.currentTime }
     var hasSource: Bool { drivers[.source] != nil }
 
     /// Waits until both clusters have responded. An address or a password that is wrong at the start is not retried.
     func connect() throws {
-        let limit = now().adding(milliseconds: timeoutMs)
+        let limit = now.adding(milliseconds: timeoutMs)
         for side in [Side.target, .source] {
             guard let driver = drivers[side] else { continue }
             while driver.machines[Self.admin].cluster.viewAge == 0 {
                 try turn(until: limit)
                 let cluster = driver.machines[Self.admin].cluster
-                if let refusal = driver.refusal(cluster) {
-                    let option = side == .source ? "--from-config" : "--command-config"
-                    throw MirrorError(
-                        "\(side.rawValue): \(refusal.split(separator: "--command-config", omittingEmptySubsequences: false).joined(separator: option))"
-                    )
-                }
+                if let refusal = host.refusal(by: side) { throw MirrorError("\(side.rawValue): \(refusal)") }
                 if let reason = cluster.unreachable { throw MirrorError(.unreachable(reason), at: side) }
-                if now() >= limit { throw MirrorError(.timedOut, at: side) }
+                if now >= limit { throw MirrorError(.timedOut, at: side) }
             }
         }
     }
 
     func copy(_ topics: [MirroredTopic]) {
         copier.assign(topics)
-        nextSchedule = now()
+        nextSchedule = now
     }
 
     /// Sends admin calls at once, and waits for all of them.
@@ -97,42 +80,43 @@ final class MirrorLink {
     func refreshBrokers(at side: Side) { drivers[side]!.with(Self.admin) { client, _ in client.refresh() } }
 
     func wait(milliseconds: Int64) throws {
-        let limit = now().adding(milliseconds: milliseconds)
-        while now() < limit { try turn(until: limit) }
+        let limit = now.adding(milliseconds: milliseconds)
+        while now < limit { try turn(until: limit) }
     }
 
     private func turn(until limit: Instant) throws {
         let target = drivers[.target]!
         target.turn(until: min(limit, nextSchedule))
-        drivers[.source]?.turn(until: now())
+        drivers[.source]?.turn(until: now)
         if drivers.values.contains(where: \.isInterrupted) { throw Interrupted() }
         for (channel, token) in tokens {
             guard let result = drivers[channel.side]!.with(Self.data, { client, _ in client.take(token) })
             else { continue }
-            tokens[channel] = nil
-            copier.completed(channel, result, at: now(), clock: wallClock())
-            nextSchedule = now()
+            tokens.removeAll { $0.channel == channel }
+            copier.completed(channel, result, at: now, clock: host.wallTime)
+            nextSchedule = now
         }
-        guard now() >= nextSchedule else { return }
-        nextSchedule = now().adding(milliseconds: 50)
+        guard now >= nextSchedule else { return }
+        nextSchedule = now.adding(milliseconds: 50)
         if let source = drivers[.source] { schedule(source, target) }
         observer?(copier)
     }
 
-    private func schedule(_ source: AdminDriver, _ target: AdminDriver) {
+    private func schedule(_ source: any AdminTransport, _ target: any AdminTransport) {
         let calls = copier.calls(
             source: source.machines[Self.data].cluster.view, target: target.machines[Self.data].cluster.view,
-            at: now())
+            at: now)
         for (channel, call) in calls {
-            tokens[channel] = drivers[channel.side]!.with(Self.data) {
+            let token = drivers[channel.side]!.with(Self.data) {
                 $0.ask(call, of: .broker(channel.broker), at: $1)
             }
+            tokens.append((channel, token))
         }
-        for side in copier.takeStaleMetadata() {
+        for side in copier.takeStaleMetadata().sorted(by: { $0.rawValue < $1.rawValue }) {
             drivers[side]!.with(Self.data) { client, _ in client.followAllTopics() }
         }
-        for warning in copier.takeWarnings() { complain("warning: \(warning)") }
+        for warning in copier.takeWarnings() { host.write(error: "warning: \(warning)") }
         // The next wait is on the target's driver, which would leave the source's requests unsent.
-        source.turn(until: now())
+        source.turn(until: now)
     }
 }

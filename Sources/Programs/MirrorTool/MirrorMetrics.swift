@@ -31,7 +31,7 @@ final class MirrorMetrics {
         Listener("HTTP://" + address).flatMap { $0.port == 0 ? nil : $0 }
     }
 
-    /// Must follow `MirrorLink.init`, so that the HTTP thread inherits its blocked signals.
+    /// Must follow `SocketMirrorHost.init`, so that the HTTP thread inherits its blocked signals.
     init(_ listener: Listener) throws {
         let socket: OpenListener
         do { socket = try OpenListener.open(listener, backlog: 64, property: "--metrics-listen") } catch {

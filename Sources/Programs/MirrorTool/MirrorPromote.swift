@@ -1,7 +1,6 @@
 import Admin
 import ArgumentParser
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import Metadata
@@ -61,62 +60,64 @@ struct MirrorPromote: ParsableCommand {
 
     func run() throws {
         try connection.target().allow(force && !dryRun ? .destructive : .change)
-        try runMirrorCommand {
-            let link = try MirrorLink(source: source, target: connection)
-            try link.connect()
-            let filter = try NameFilter(included: topics, excluded: excludeTopic)
-            var inventory = try MirrorInventory(link, selecting: filter)
-            let known = inventory.topics.filter { link.hasSource ? $0.hasSameSourceCluster : true }
-            let mirror = link.hasSource ? "mirror of this source" : "mirrored topic"
-            if let pattern = filter.unmatched(by: known.map(\.name)).first {
-                throw MirrorError("no \(mirror) matches '\(pattern)'")
-            }
-            if known.isEmpty {
-                throw MirrorError("the target has no \(mirror); run 'needletail mirror --from' first")
-            }
-            let report = MirrorReport()
-            let groups = try groups.filter().map { MirrorGroups(link, selecting: $0) }
-            let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
-            let comparison = MirrorComparison(link, topics: topics, groups: groups, report: report)
-            var (ends, positions): ([TopicPartition: Int64], MirrorComparison.Positions) = ([:], [:])
-            if link.hasSource {
-                try MirrorCoverage(link, report: report).checkVisibility(
-                    topics: filter, groups: groups?.filter)
-                try copyRecords(link, &inventory, filter, topics, comparison, report)
-                ends = link.copiedEnds
-                positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, report)
-            } else if known.contains(where: \.isMirror) {
-                report.warnOnce(
-                    "without the source, nothing is compared: its newest records may be missing, a transaction may "
-                        + "be present in only some partitions, consumers repeat the records after their last copied "
-                        + "commit, and quotas and group configs, including dead-letter topics, are not copied"
-                )
-            }
-            let mirrors = known.filter(\.isMirror)
-            let clusters = Set(
-                mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
-            if all, clusters.count > 1 {
-                throw MirrorError(
-                    "the mirrors have \(clusters.count) source clusters; name the topics instead of --all")
-            }
-            for topic in inventory.topics where topic.state == .promoted {
-                print("\(topic.name) is already promoted")
-            }
-            if dryRun {
-                if link.hasSource { try compareSecurity(link, report) }
-                return mirrors.forEach { print("would promote \($0.name)") }
-            }
-            link.copy([])
-            try promote(mirrors, MirrorCluster(link: link, side: .target))
-            guard link.hasSource else { return }
-            try MirrorSettings(link, report: report).copy(
-                groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))
-            try compareSecurity(link, report)
-            if force { return }
-            try comparison.checkLast(filter, ends: ends, copied: positions)
-            if !report.problems.isEmpty {
-                throw MirrorError("the topics are promoted, but the source changed meanwhile")
-            }
+        try runMirrorCommand { try run(on: SocketMirrorHost(source: source, target: connection)) }
+    }
+
+    func run(on host: any MirrorHost) throws {
+        let link = MirrorLink(on: host, timeoutMs: connection.requestTimeout)
+        try link.connect()
+        let filter = try NameFilter(included: topics, excluded: excludeTopic)
+        var inventory = try MirrorInventory(link, selecting: filter)
+        let known = inventory.topics.filter { link.hasSource ? $0.hasSameSourceCluster : true }
+        let mirror = link.hasSource ? "mirror of this source" : "mirrored topic"
+        if let pattern = filter.unmatched(by: known.map(\.name)).first {
+            throw MirrorError("no \(mirror) matches '\(pattern)'")
+        }
+        if known.isEmpty {
+            throw MirrorError("the target has no \(mirror); run 'needletail mirror --from' first")
+        }
+        let report = MirrorReport(link)
+        let groups = try groups.filter().map { MirrorGroups(link, selecting: $0) }
+        let topics = MirrorTopics(link, skippedConfigs: excludeConfig, report: report)
+        let comparison = MirrorComparison(link, topics: topics, groups: groups, report: report)
+        var (ends, positions): ([TopicPartition: Int64], MirrorComparison.Positions) = ([:], [:])
+        if link.hasSource {
+            try MirrorCoverage(link, report: report).checkVisibility(
+                topics: filter, groups: groups?.filter)
+            try copyRecords(link, &inventory, filter, topics, comparison, report)
+            ends = link.copiedEnds
+            positions = try awaitQuiet(link, upTo: ends, filter, topics, groups, comparison, report)
+        } else if known.contains(where: \.isMirror) {
+            report.warnOnce(
+                "without the source, nothing is compared: its newest records may be missing, a transaction may "
+                    + "be present in only some partitions, consumers repeat the records after their last copied "
+                    + "commit, and quotas and group configs, including dead-letter topics, are not copied"
+            )
+        }
+        let mirrors = known.filter(\.isMirror)
+        let clusters = Set(
+            mirrors.map { $0.targetConfigs[MirrorConfig.source]!.value.prefix { $0 != "/" } })
+        if all, clusters.count > 1 {
+            throw MirrorError(
+                "the mirrors have \(clusters.count) source clusters; name the topics instead of --all")
+        }
+        for topic in inventory.topics where topic.state == .promoted {
+            host.write(output: "\(topic.name) is already promoted")
+        }
+        if dryRun {
+            if link.hasSource { try compareSecurity(link, report) }
+            return mirrors.forEach { host.write(output: "would promote \($0.name)") }
+        }
+        link.copy([])
+        try promote(mirrors, MirrorCluster(link: link, side: .target))
+        guard link.hasSource else { return }
+        try MirrorSettings(link, report: report).copy(
+            groups: groups?.filter, positions: positions, topics: Set(known.map(\.name)))
+        try compareSecurity(link, report)
+        if force { return }
+        try comparison.checkLast(filter, ends: ends, copied: positions)
+        if !report.problems.isEmpty {
+            throw MirrorError("the topics are promoted, but the source changed meanwhile")
         }
     }
 
@@ -257,7 +258,7 @@ struct MirrorPromote: ParsableCommand {
                 throw MirrorError("topic \(result.resourceName): \(problem)")
             }
             try awaitWritable(batch, target)
-            for topic in batch { print("promoted \(topic.name)") }
+            for topic in batch { target.link.host.write(output: "promoted \(topic.name)") }
         }
     }
 

@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import MirrorCopy
 import Vocabulary
@@ -67,9 +66,10 @@ final class MirrorQueues {
         let current = Dictionary(try partitions(of: queue.name, target).map { ($0.place, $0.startOffset) }) {
             $1
         }
-        let changes = queue.starts.map { ($0.key, min($0.value, ends[$0.key]!)) }.filter { place, offset in
-            offset > (current[place] ?? nil) ?? -1
-        }
+        let changes = queue.starts.sorted { $0.key < $1.key }.map { ($0.key, min($0.value, ends[$0.key]!)) }
+            .filter { place, offset in
+                offset > (current[place] ?? nil) ?? -1
+            }
         if !changes.isEmpty { try setOffsets(of: queue, to: changes) }
         // As after a reset on the source.
         if let place = queue.starts.filter({ (current[$0.key] ?? nil) ?? -1 > $0.value }).keys.min() {

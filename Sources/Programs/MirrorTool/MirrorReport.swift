@@ -20,20 +20,23 @@ final class MirrorReport {
     private(set) var counts: Counts = Counts()
     /// The start of the last pass that had no problem.
     private(set) var syncedAt: Instant?
+    private unowned let link: MirrorLink
     private let asJSON: Bool
     private var warned: Set<String> = []
     private var previous: Set<String> = []
     private(set) var problems: Set<String> = []
-    private var sample: (at: Instant, bytes: Int64) = (now(), 0)
+    private var sample: (at: Instant, bytes: Int64)
     private var lastLine: (at: Instant, key: [Int64])?
 
     /// An unreachable broker is the same problem in each of its partitions.
     private static let partitionProblemsMax: Int = 10
 
-    init(asJSON: Bool = false) { self.asJSON = asJSON }
+    init(_ link: MirrorLink, asJSON: Bool = false) {
+        (self.link, self.asJSON, sample) = (link, asJSON, (link.now, 0))
+    }
 
     func warnOnce(_ message: String) {
-        if warned.insert(message).inserted { complain("warning: \(message)") }
+        if warned.insert(message).inserted { link.host.write(error: "warning: \(message)") }
     }
 
     /// Warns of something that the target will lack.
@@ -48,7 +51,9 @@ final class MirrorReport {
     }
 
     func problem(_ message: String) {
-        if problems.insert(message).inserted, !previous.contains(message) { complain("error: \(message)") }
+        if problems.insert(message).inserted, !previous.contains(message) {
+            link.host.write(error: "error: \(message)")
+        }
     }
 
     func problems(of copies: [PartitionCopy]) {
@@ -81,14 +86,14 @@ final class MirrorReport {
         let waiting = copies.count { $0.lag == nil || $0.problem != nil }
         let key =
             [copier.copiedBytes, lag] + [copies.count, waiting, groupCount, problems.count].map(Int64.init)
-        let time = now()
+        let time = link.now
         let rate = Double(copier.copiedBytes - sample.bytes) * 1e9 / Double(max(1, time - sample.at))
         sample = (time, copier.copiedBytes)
         if let lastLine, lastLine.key == key, time < lastLine.at.adding(milliseconds: 60_000) { return }
         lastLine = (time, key)
         if asJSON {
             let line = JSON.object([
-                ("time", .int(wallClock().milliseconds)), ("topics", .int(Int64(topics))),
+                ("time", .int(link.host.wallTime.milliseconds)), ("topics", .int(Int64(topics))),
                 ("partitions", .int(Int64(copies.count))),
                 ("waitingPartitions", .int(Int64(waiting))), ("groups", .int(Int64(groupCount))),
                 ("copiedRecords", .int(copier.copiedRecords)),
@@ -100,12 +105,12 @@ final class MirrorReport {
         }
         func megabytes(_ bytes: Double) -> String { "\((bytes / 1e5).rounded() / 10) MB" }
         var line =
-            "\(utcText(milliseconds: wallClock().milliseconds))  \(count(topics, "topic")), \(count(copies.count, "partition")), "
+            "\(utcText(milliseconds: link.host.wallTime.milliseconds))  \(count(topics, "topic")), \(count(copies.count, "partition")), "
         line +=
             "\(count(groupCount, "group")); copied \(count(Int(copier.copiedRecords), "record")), \(megabytes(Double(copier.copiedBytes))), "
         line += "\(megabytes(rate))/s; lag \(lag)"
         if waiting > 0 { line += ", unknown in \(count(waiting, "partition"))" }
         if !problems.isEmpty { line += "; \(count(problems.count, "problem"))" }
-        writeLine(line, to: STDOUT_FILENO)
+        link.host.write(output: line)
     }
 }

@@ -1,7 +1,6 @@
 import Admin
 import ArgumentParser
 import Client
-import ClientRuntime
 import CommandSupport
 import MirrorCopy
 import Vocabulary
@@ -45,18 +44,18 @@ final class MirrorSession {
         if problems.isEmpty {
             problems = try topics.create(inventory.topics.filter { $0.state == .new }, validateOnly: true)
         }
-        for problem in problems { complain("error: \(problem)") }
+        for problem in problems { link.host.write(error: "error: \(problem)") }
         if !problems.isEmpty { throw MirrorError("nothing was copied") }
         return (inventory, try acls?.copy(validateOnly: true) ?? 0)
     }
 
     func follow(intervalMs: Int64) throws {
         while true {
-            let start = now()
+            let start = link.now
             report.beginPass()
             if let inventory = try reporting({ try copyTopics() }) {
                 if !inventory.topics.isEmpty, inventory.topics.allSatisfy({ $0.state == .promoted }) {
-                    return complain("all topics are promoted; the mirror has ended")
+                    return link.host.write(error: "all topics are promoted; the mirror has ended")
                 }
                 try reporting { try topics.trim(inventory) }
                 try reporting { try copyGroups(isFinal: false) }
@@ -65,7 +64,7 @@ final class MirrorSession {
             report.endPass(startedAt: start, groupCount: groupCount)
             report.progress(link.copier, groupCount: groupCount)
             // A large cluster spends at most half of the time in passes. Failed requests have waited already.
-            let spentMs = report.problems.isEmpty ? (now() - start) / 1_000_000 : 0
+            let spentMs = report.problems.isEmpty ? (link.now - start) / 1_000_000 : 0
             try link.wait(milliseconds: max(intervalMs, spentMs))
         }
     }
@@ -145,17 +144,17 @@ extension MirrorLink {
 
     /// Waits until each partition has what the source had at the start, or has been failing for the request timeout.
     func catchUp(every intervalMs: Int64, progress: () -> Void) throws {
-        var (writeCount, advancedAt, reportedAt) = (copier.writeCount, now(), now())
+        var (writeCount, advancedAt, reportedAt) = (copier.writeCount, now, now)
         while case let open = copier.copies.filter({ !$0.isCaughtUp && !$0.hasDiverged }), !open.isEmpty {
-            if copier.writeCount != writeCount { (writeCount, advancedAt) = (copier.writeCount, now()) }
-            if open.allSatisfy({ $0.hasFailed(patienceMs: timeoutMs, at: now()) }) { return }
-            if now() > max(advancedAt, copier.nextFetchAt).adding(milliseconds: 4 * timeoutMs) {
+            if copier.writeCount != writeCount { (writeCount, advancedAt) = (copier.writeCount, now) }
+            if open.allSatisfy({ $0.hasFailed(patienceMs: timeoutMs, at: now) }) { return }
+            if now > max(advancedAt, copier.nextFetchAt).adding(milliseconds: 4 * timeoutMs) {
                 throw MirrorError(
                     "\(open[0].place): the source returns no records after offset \(open[0].fetchOffset)")
             }
             try wait(milliseconds: 50)
-            guard now() >= reportedAt.adding(milliseconds: intervalMs) else { continue }
-            reportedAt = now()
+            guard now >= reportedAt.adding(milliseconds: intervalMs) else { continue }
+            reportedAt = now
             progress()
         }
     }

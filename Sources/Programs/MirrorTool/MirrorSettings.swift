@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import Metadata
@@ -96,7 +95,7 @@ struct MirrorSettings {
     private func copyConfigs(of groups: [String]) throws {
         let wanted = try configs(of: groups, source).filter { !$0.value.isEmpty }
         if wanted.isEmpty { return }
-        let current = try configs(of: wanted.keys.map(\.text), target)
+        let current = try configs(of: wanted.keys.sorted().map(\.text), target)
         for (group, values) in wanted.sorted(by: { $0.key < $1.key }) {
             // One at a time, so that a refused value does not hold back the others.
             for (name, value) in values.sorted(by: { $0.key < $1.key }) {

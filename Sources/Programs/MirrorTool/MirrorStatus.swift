@@ -37,7 +37,9 @@ struct MirrorStatus: ParsableCommand {
 
     func run() throws {
         try runMirrorCommand {
-            let link = try MirrorLink(source: source, target: connection)
+            let link = MirrorLink(
+                on: try SocketMirrorHost(source: source, target: connection),
+                timeoutMs: connection.requestTimeout)
             try link.connect()
             let inventory = try MirrorInventory(link, selecting: NameFilter(included: topics, excluded: []))
             let isHealthy = try Self.show(inventory, link, byPartition: partitions, asJSON: json)

@@ -1,6 +1,5 @@
 import Admin
 import Client
-import ClientRuntime
 import CommandSupport
 import Messages
 import Metadata
@@ -60,7 +59,7 @@ final class MirrorTopics {
     private func validateTopic(configs: [(name: String, value: String)]) throws -> CreateTopicsResponse
         .CreatableTopicResult?
     {
-        let name = "needletail-mirror-\(UInt64.random(in: 0 ... .max))"
+        let name = "needletail-mirror-\(target.link.host.randomNumber())"
         let request = AdminRequests.createTopics(
             [name], partitions: 1, replicationFactor: 1, configs: configs, validateOnly: true)
         return try target.call(request).topics.first
@@ -150,7 +149,7 @@ final class MirrorTopics {
             else { return false }
             return !source.isOverride && source.value != config.value
         }
-        return (set.map { ($0.key, $0.value) }, Array(delete.keys))
+        return (set.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, delete.keys.sorted())
     }
 
     func updateConfigs(of topics: [Topic]) throws {
@@ -208,7 +207,7 @@ final class MirrorTopics {
         }
         if due.isEmpty { return }
         try target.retrying {
-            for (leader, places) in try target.byLeader(Array(due.keys), target.metadata()) {
+            for (leader, places) in try target.byLeader(due.keys.sorted(), target.metadata()) {
                 let results = try OffsetOperations(target.connection).deleteRecords(
                     before: places.map { ($0, due[$0]!.offset) }, at: leader,
                     timeoutMs: target.link.timeoutMs / 2)

@@ -41,7 +41,13 @@ final class RedriveSession: RedriveCluster {
     }
 
     func page(of place: TopicPartition, from offset: Int64) throws -> RecordPage? {
-        try PartitionReader(groups).page(of: place, from: offset)
+        do {
+            return try PageReader(session).page(of: place, from: offset)
+        } catch let error as PartitionError {
+            throw Failure.failed("\(place): \(error.cause.explained(needs: "read on the topic"))")
+        } catch let error as RecordError {
+            throw Failure.failed("\(place): the records from offset \(offset) cannot be read: \(error)")
+        }
     }
 
     func id(ofTopic topic: String) throws -> TopicID? {

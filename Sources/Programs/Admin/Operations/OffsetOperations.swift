@@ -99,7 +99,8 @@ package struct OffsetOperations {
     {
         var request = DeleteRecordsRequest()
         request.timeoutMs = Int32(clamping: timeoutMs)
-        request.topics = Dictionary(grouping: offsets, by: \.0.topic).map { name, offsets in
+        request.topics = Dictionary(grouping: offsets, by: \.0.topic).sorted { $0.key < $1.key }.map {
+            name, offsets in
             var topic = DeleteRecordsRequest.DeleteRecordsTopic()
             topic.name = name
             topic.partitions = offsets.map { place, offset in

@@ -13,6 +13,9 @@ package final class Redrive {
         /// Of the tasks between two commits, unless a single one is larger. Tasks that are restored from the log can
         /// be much larger than their letters.
         package var pendingBytesMax: Int = 16 << 20
+        /// Tells this run's lock from that of another.
+        package var memberID: String = (0..<2).map { _ in String(UInt64.random(in: .min ... .max), radix: 36)
+        }.joined()
 
         package init() {}
     }
@@ -46,7 +49,7 @@ package final class Redrive {
         in cluster: any RedriveCluster
     ) {
         (self.group, self.targets, self.options, self.cluster) = (group, Set(targets), options, cluster)
-        position = RedrivePosition(of: group, in: cluster)
+        position = RedrivePosition(of: group, as: options.memberID, in: cluster)
     }
 
     private var isDone: Bool { redrivenCount >= options.countMax || cluster.shouldStop }
@@ -126,6 +129,7 @@ package final class Redrive {
     private func flush(_ tasks: [Task], before next: Int64, in place: TopicPartition) throws {
         if options.isDryRun { return redrivenCount += tasks.count }
         try position.renewLock()
+        if Canary.storesRedrivePositionEarly.isChosen { try position.store(next, in: place) }
         repeatWarning = tasks.first.map {
             Self.note(
                 "a later run repeats those of these tasks that were produced", on: $0.letter..<next, in: place

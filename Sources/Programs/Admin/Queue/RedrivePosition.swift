@@ -12,15 +12,14 @@ package final class RedrivePosition {
     private(set) var offsets: [TopicPartition: Int64] = [:]
     private let group: String
     private let cluster: any RedriveCluster
-    private let memberID: String = (0..<2).map { _ in String(UInt64.random(in: .min ... .max), radix: 36) }
-        .joined()
+    private let memberID: String
     /// Nil without the lock.
     private var epoch: Int32?
 
     package static func group(of queue: String) -> String { queue + ".redrive" }
 
-    init(of queue: String, in cluster: any RedriveCluster) {
-        (group, self.cluster) = (Self.group(of: queue), cluster)
+    init(of queue: String, as memberID: String, in cluster: any RedriveCluster) {
+        (group, self.memberID, self.cluster) = (Self.group(of: queue), memberID, cluster)
     }
 
     func load() throws { offsets = try cluster.committedOffsets(of: group) }

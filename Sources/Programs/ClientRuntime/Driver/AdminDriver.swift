@@ -1,38 +1,8 @@
 package import Admin
-package import Client
 package import Vocabulary
-package import Wire
 
 package typealias AdminDriver = SocketDriver<AdminClient>
 
-extension AdminDriver {
-    /// Sends the calls in parallel through the first client, and waits for all responses.
-    /// - Parameters:
-    ///   - withinMs: excludes the time spent waiting for DNS. Nil leaves it to the request timeout.
-    ///   - wait: turns the driver, at most until the given time.
-    package func responses<Response: Message>(
-        to calls: [(some ClientCall, Cluster.Target)], withinMs: Int64?, wait: (Instant) throws -> Void
-    ) rethrows -> [Result<Response, ClientError>] {
-        let tokens = with(0) { client, now in calls.map { client.ask($0, of: $1, at: now) } }
-        var answers: [Int: Result<AdminClient.Answer, ClientError>] = [:]
-        defer {
-            with(0) { client, _ in for token in tokens where answers[token] == nil { client.abandon(token) } }
-        }
-        var start = now()
-        while true {
-            perform(0) { client, _ in
-                for token in tokens where answers[token] == nil { answers[token] = client.take(token) }
-                return []
-            }
-            if isResolving { start = now() }
-            let limit = withinMs.map(start.adding(milliseconds:)) ?? .distantFuture
-            if answers.count == tokens.count || now() >= limit { break }
-            try wait(limit)
-        }
-        return tokens.map { token in
-            Result { () throws(ClientError) in
-                try (answers[token] ?? .failure(.timedOut)).get().read(as: Response.self)
-            }
-        }
-    }
+extension SocketDriver: AdminTransport where Machine == AdminClient {
+    package var currentTime: Instant { now() }
 }
