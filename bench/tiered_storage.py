@@ -94,13 +94,13 @@ def restart(cluster: Cluster) -> float:
 def measure_read(options: argparse.Namespace) -> None:
     with on_s3(1, options.delay_ms) as (cluster, bucket):
         server, rates = cluster.servers[0], list[tuple[float, float]]()
-        fill(cluster, "history", 3, EVICTED)
+        fill(cluster, "history", 1, EVICTED)
         keys = [key for key in bucket.list("bench/") if key.endswith(".log")]
         restart(cluster)
         for _ in range(options.rounds):
             began = time.monotonic()
             with ThreadPoolExecutor(16) as pool:
-                total = sum(pool.map(lambda key: len(bucket.get(key)), keys * 2))
+                total = sum(pool.map(lambda key: len(bucket.get(key)), keys * 6))
             direct = total / 1e6 / (time.monotonic() - began)
             rates.append((bench(cluster, "consume", "history", "--duration=10s")["mbPerSecond"], direct))
         consumed, direct = map(statistics.median, zip(*rates, strict=True))
@@ -112,7 +112,7 @@ def measure_read(options: argparse.Namespace) -> None:
         for _ in range(15):
             restart(cluster)
             began = time.monotonic()
-            if not fetch(server, {("history", 0): random.randrange(3 * RECORDS_PER_GB)})[0]["records"]:
+            if not fetch(server, {("history", 0): random.randrange(RECORDS_PER_GB)})[0]["records"]:
                 raise SystemExit("a remote read returned no records")
             waits.append((time.monotonic() - began) * 1000)
         print(
@@ -167,7 +167,8 @@ def measure_produce(options: argparse.Namespace) -> None:
             "--warmup=3s",
             "--duration=12s",
         ]
-        rate = int(bench(cluster, "produce", "load", *load)["mbPerSecond"] / 2)
+        # At a higher rate the store saturates the cores, and the p99 measures only that.
+        rate = int(bench(cluster, "produce", "load", *load)["mbPerSecond"] / 5)
         # Unlimited, the reader and the store would take all the cores that they share with the brokers.
         cluster.tool("config", "set", "--cluster", f"remote.log.manager.fetch.max.bytes.per.second={rate * 10**6}")
         plain, loaded, tiered = list[float](), list[float](), list[float]()
@@ -192,7 +193,7 @@ def measure_produce(options: argparse.Namespace) -> None:
 
 
 def measure_downloads(options: argparse.Namespace) -> None:
-    """librdkafka reads a topic of eight times the cache from its beginning."""
+    """librdkafka reads a topic of four times the cache from its beginning."""
     records = 500_000
     with on_s3(1, options.delay_ms) as (cluster, _):
         for partitions in 1, 32, 256:
@@ -231,12 +232,13 @@ def measure_uploads(options: argparse.Namespace) -> None:
             cluster.tool("topic", "delete", "t")
         partitions, points = 200, 8
         cluster.create("slow", [[1]] * partitions, KEPT)
+        # The first collection lists every partition once.
         counts = []
-        for _point in range(points + 2):
+        for _point in range(points + 3):
             cluster.write("slow", {index: [b"value"] for index in range(partitions)})
             wait_restore_point(cluster)
             counts.append(metric(server, "broker_remote_requests_total"))
-        cost = (counts[-1] - counts[1]) / partitions / points
+        cost = (counts[-1] - counts[2]) / partitions / points
         print(f"Requests per slowly written partition and restore point, with {partitions} partitions: {cost:.2f}.")
 
 

@@ -12,6 +12,7 @@ from broker import eventually, needletail
 from cluster import metric
 from commands import objects
 from mirroring import transactional_producer
+from share_wire import call, error
 from share_workers import now_ms
 from tiering import (
     COMPACTED,
@@ -19,6 +20,7 @@ from tiering import (
     EARLIEST_LOCAL,
     LAST_TIERED,
     LATEST,
+    RETAINED,
     TIERED,
     contents,
     fetch,
@@ -26,11 +28,10 @@ from tiering import (
     numbered,
     offset,
     properties,
+    wait_collection,
     wait_evicted,
     wait_restore_point,
 )
-
-RETAINED = {"remote.storage.restore.retention.ms": 3_600_000}
 
 
 @pytest.fixture
@@ -45,14 +46,6 @@ def start(new_cluster, bucket):
 
 def points(cluster, *options):
     return objects(cluster.tool("cluster", "restore", "--list", "--json", *options))
-
-
-def wait_collection(cluster):
-    """A collection follows a point that has changed, after two task intervals."""
-    name = f"filler-{now_ms()}"
-    cluster.create(name, [[cluster.running[0].number]])
-    wait_restore_point(cluster)
-    time.sleep(1)
 
 
 def test_a_deleted_topic_returns_with_its_committed_records_at_their_offsets(start, bucket):
@@ -79,6 +72,18 @@ def test_a_deleted_topic_returns_with_its_committed_records_at_their_offsets(sta
     assert [m.value() for m in found[1]] == [b"other", b"new"] and offset(cluster, "t", EARLIEST) == 3
     assert "local.retention.ms=1" in cluster.tool("topic", "describe", "t") and not contents(bucket, "*/leases/*")
     assert "No restore point has records of topic u" in cluster.tool("topic", "restore", "u", code=1)
+
+
+def test_a_topic_is_not_restored_only_to_be_emptied_by_its_retention(start):
+    cluster = start(1, RETAINED)
+    cluster.create("t", [[1]], TIERED)
+    cluster.write("t", {0: [b"value"]})
+    wait_restore_point(cluster)
+    cluster.tool("topic", "delete", "t")
+    cluster.tool("config", "set", "--cluster", "log.retention.ms=1")
+    assert "deleted again at once" in cluster.tool("topic", "restore", "t", code=1) and "t" not in cluster.topics()
+    cluster.tool("topic", "restore", "t", "--config", "retention.ms=-1")
+    assert cluster.values("t") == {0: [b"value"]}
 
 
 def test_a_time_selects_the_point_for_a_topic_and_for_a_cluster(start, bucket, tmp_path):
@@ -295,6 +300,26 @@ def test_disabling_tiering_first_downloads_the_remote_records_to_every_replica(s
         cluster.tool("topic", "reassign", "t", "--replicas", replicas, "--wait")
         assert cluster.values("t") == {0: [*values[3:], b"kept", b"next"]}
         assert offset(cluster, "t", EARLIEST_LOCAL) == 3 and offset(cluster, "t", LAST_TIERED) == -1
+
+
+def test_a_move_between_directories_keeps_what_was_downloaded_during_it(start, tmp_path):
+    directories, rate = [tmp_path / "a", tmp_path / "b"], "replica.alter.log.dirs.io.max.bytes.per.second"
+    cluster, values = start(1, {"log.dirs": ",".join(map(str, directories))}), numbered(80, size=100_000)
+    cluster.create("t", [[1]], TIERED)
+    cluster.write("t", {0: values[:20]})
+    wait_evicted(cluster, "t")
+    cluster.tool("topic", "alter", "t", "--config", "local.retention.ms=1h")
+    cluster.write("t", {0: values[20:]})
+    target, source = sorted(directories, key=lambda directory: (directory / "t-0").exists())
+    cluster.tool("config", "set", "--broker", 1, f"{rate}=1")
+    move = {"path": str(target), "topics": [{"name": "t", "partitions": [0]}]}
+    response = call(cluster.servers[0], "AlterReplicaLogDirs", 2, dirs=[move])
+    assert error(response["results"][0]["partitions"][0]) == "NONE"
+    eventually(lambda: list(target.glob("t-0/*.log")), 30, what="the start of the move")
+    assert "tiering is off" in cluster.tool("topic", "disable-tiering", "t") and (source / "t-0").exists()
+    cluster.tool("config", "set", "--broker", 1, f"{rate}=1000000000")
+    eventually(lambda: not (source / "t-0").exists(), 60, what="the end of the move")
+    assert cluster.values("t") == {0: values}
 
 
 def test_disabling_tiering_waits_for_a_leader_that_is_still_being_restored(start, bucket, tmp_path):

@@ -171,6 +171,18 @@ def test_a_slowly_written_partition_costs_two_requests_for_each_restore_point(ne
     assert 2 * count <= sum("topics" in target for _, target in proxy.requests) < 2.4 * count
 
 
+def test_a_sequential_reader_gets_several_blocks_with_each_request(new_cluster, bucket, proxy):
+    cluster = new_cluster(1, properties(bucket.url("merged")) | {"remote.storage.upload.interval.ms": 300_000}).start()
+    values = numbered(96, size=900_000)
+    cluster.create("t", [[1]])
+    cluster.write("t", {0: values})
+    cluster.tool("topic", "alter", "t", "--config=remote.storage.enable=true", "--config=local.retention.ms=1")
+    wait_evicted(cluster, "t")
+    assert cluster.values("t") == {0: values}
+    assert 0 < sum(method == "GET" and target.endswith(".log") for method, target in proxy.requests) < len(values) / 2
+    assert metric(cluster.servers[0], "broker_remote_downloaded_bytes_total") < 1.1 * sum(map(len, values))
+
+
 def test_a_lookup_of_a_local_time_needs_no_store(new_cluster, bucket, proxy):
     cluster, began = new_cluster(1, properties(bucket.url("timed"))).start(), now_ms()
     cluster.create("t", [[1]], TIERED | {"local.retention.ms": "600000"})

@@ -11,6 +11,7 @@ from share_wire import Fields, call
 
 EARLIEST, LATEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LAST_TIERED, FIRST_PENDING = -2, -1, -3, -4, -5, -6
 TIERED = {"remote.storage.enable": "true", "local.retention.ms": "1", "segment.bytes": str(1 << 20)}
+RETAINED = {"remote.storage.restore.retention.ms": 3_600_000}
 COMPACTED = {
     "remote.storage.enable": "true",
     "cleanup.policy": "compact",
@@ -86,6 +87,14 @@ def wait_restore_point(cluster: Cluster) -> None:
         every=0.2,
         what="a restore point",
     )
+
+
+def wait_collection(cluster: Cluster) -> None:
+    """A collection follows a point that has changed, after two task intervals."""
+    name = f"filler-{time.time_ns()}"
+    cluster.create(name, [[cluster.running[0].number]])
+    wait_restore_point(cluster)
+    time.sleep(1)
 
 
 def contents(bucket: Path, pattern: str = "*/topics/*/*/*") -> dict[Path, bytes]:

@@ -64,6 +64,17 @@ struct S3Tests {
         #expect(server.requests.count == 6)
     }
 
+    @Test func aRangeIsDividedIntoItsPartsHoweverItArrives() throws {
+        let server = MockServer(
+            .status(206, "12345", header: "Content-Range: bytes 1-5/9"), .status(200, "012345678"),
+            .status(206, "123", header: "Content-Range: bytes 1-3/4"))
+        let (store, sizes) = (try makeStore(server), [2, 2, 1])
+        for parts in [["12", "34", "5"], ["12", "34", "5"], ["12", "3", ""]] {
+            let response = try store.run(ObjectRequest(.get("key", 1..<6), partSizes: sizes))
+            #expect(response.parts(of: sizes) == parts.map { Array($0.utf8) })
+        }
+    }
+
     @Test func aDeletionFailsIfOneKeyDoes() throws {
         func reply(_ code: String) -> MockServer.Reply {
             .status(200, "<DeleteResult><Error><Key>root/b</Key><Code>\(code)</Code></Error></DeleteResult>")

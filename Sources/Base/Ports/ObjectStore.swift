@@ -27,20 +27,37 @@ package struct ObjectRequest: Sendable {
     package let operation: Operation
     /// Nil for `remote.storage.url`. A restored cluster also uses the location of its original.
     package let url: String?
+    /// How the caller divides the bytes of a `get`. A store may receive them in these parts, which saves a copy.
+    package let partSizes: [Int]
 
-    package init(_ operation: Operation, at url: String? = nil) {
-        (self.operation, self.url) = (operation, url)
+    package init(_ operation: Operation, at url: String? = nil, partSizes: [Int] = []) {
+        (self.operation, self.url, self.partSizes) = (operation, url, partSizes)
     }
 }
 
 package struct ObjectResponse: Sendable {
-    package let bytes: [UInt8]
+    private let parts: [[UInt8]]
     package let keys: [String]
     /// The listing continues after its last key.
     package let hasMore: Bool
 
     package init(bytes: [UInt8] = [], keys: [String] = [], hasMore: Bool = false) {
-        (self.bytes, self.keys, self.hasMore) = (bytes, keys, hasMore)
+        (parts, self.keys, self.hasMore) = ([bytes], keys, hasMore)
+    }
+
+    package init(parts: [[UInt8]]) { (self.parts, keys, hasMore) = (parts, [], false) }
+
+    package var bytes: [UInt8] { parts.count == 1 ? parts[0] : Array(parts.joined()) }
+    package var byteCount: Int { parts.reduce(0) { $0 + $1.count } }
+
+    /// The last parts are short or empty if the object ended early.
+    package func parts(of sizes: [Int]) -> [[UInt8]] {
+        if parts.map(\.count) == sizes { return parts }
+        var rest = bytes[...]
+        return sizes.map { size in
+            defer { rest = rest.dropFirst(size) }
+            return Array(rest.prefix(size))
+        }
     }
 }
 

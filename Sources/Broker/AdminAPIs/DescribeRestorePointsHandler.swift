@@ -78,6 +78,8 @@ package final class DescribeRestorePointsHandler: AnyBrokerHandler {
             var partition = Response.PointPartition()
             (partition.startOffset, partition.endOffset) = (log.start.value, log.requiredEnd.value)
             partition.remoteBytes = log.manifest?.byteCount ?? 0
+            partition.firstSegmentTimestamp = log.manifest?.firstTime ?? -1
+            partition.newestTimestamp = log.manifest?.newestTime ?? -1
             return partition
         }
         return topic

@@ -46,14 +46,17 @@ package final class RestoreClusterHandler: APIHandler {
         let ownership = BucketOwnership(loop: loop, controller: controller, isDryRun: request.validateOnly) {
             respond($0.map { .failure($0) } ?? .success(nil))
         }
-        if request.resetsBucket { return ownership.resetStore() }
-        if request.originalIsGone { return ownership.ownSources(force: request.force) }
+        if request.resetsBucket { return ownership.resetStore(force: request.force) }
+        if request.originalIsGone {
+            return ownership.ownSources(force: request.force, since: request.history)
+        }
         do {
             try ClusterRestore(from: request.url, loop: loop, controller: controller, completion: respond)
                 .restore(
                     history: request.history == .zero ? nil : request.history,
                     at: request.timestamp < 0 ? nil : Timestamp(milliseconds: request.timestamp),
-                    isDryRun: request.validateOnly, acceptsDamage: request.force)
+                    isDryRun: request.validateOnly, acceptsDamage: request.force,
+                    keepsExpired: request.keepsExpired)
         } catch {
             respond(.failure(error))
         }

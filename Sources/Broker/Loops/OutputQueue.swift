@@ -32,9 +32,12 @@ package final class OutputQueue {
 
     deinit { storage.deallocate() }
 
+    /// So that several appends grow the buffer only once.
+    package func makeRoom(for count: Int) { if storage.count - tail < count { grow(by: count) } }
+
     /// Room for `count` bytes at the end, which the caller fills before anything else happens to the queue.
     package func reserve(_ count: Int) -> UnsafeMutableRawBufferPointer {
-        if storage.count - tail < count { grow(by: count) }
+        makeRoom(for: count)
         let room = UnsafeMutableRawBufferPointer(rebasing: storage[tail..<tail + count])
         tail += count
         written += count

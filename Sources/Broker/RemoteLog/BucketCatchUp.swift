@@ -13,6 +13,8 @@ package struct BucketCatchUp {
     package private(set) var unknownTopics: [String] = []
     /// Topics with open transactions in that point, whose coordinator may not know them.
     package private(set) var topicsInTransactions: [String] = []
+    /// Topics whose logs do not catch up with that point, though the positions of their groups do.
+    package private(set) var topicsBehindGroups: [String] = []
 
     package init() {}
 
@@ -25,6 +27,10 @@ package struct BucketCatchUp {
         while page.hasMore {
             page = try send(.list(prefix: BucketLayout(history).points, after: page.keys.last))
             newest = page.keys.last { BucketLayout.offset(in: $0) != nil } ?? newest
+        }
+        // An unmounted or mistyped store lists no points either.
+        if newest == nil, let marker = image.remote.schedule.marker {
+            _ = try send(.get(BucketLayout(history).marker(marker), nil))
         }
         guard let newest, let id = BucketLayout.offset(in: newest), id > image.remote.schedule.newest?.id ?? 0
         else { return }
@@ -40,6 +46,17 @@ package struct BucketCatchUp {
         ) {
             isTiered($0) && (point.behind[$0] == nil || stored.remote[$0]?.manifest != nil)
         }
+        if id > image.lastOffset.value {
+            records += Self.retentionChanges(from: image, to: stored)
+            topicsBehindGroups = image.topicsByName.filter { topic in
+                !topic.isInternal
+                    && (0..<topic.partitionCount).contains {
+                        let key = TopicIDPartition(topic: topic.id, partition: $0)
+                        guard let log = stored.remote[key], log.requiredEnd > 0 else { return false }
+                        return !isTiered(key) || log.manifest == nil || log.skippedOffsets > 0
+                    }
+            }.map(\.name)
+        }
         topicsInTransactions = Set(
             stored.remote.uploadedPartitions.filter {
                 isTiered($0) && stored.remote[$0]?.manifest?.openTransactions ?? 0 > 0
@@ -49,5 +66,20 @@ package struct BucketCatchUp {
             stored.remote.uploadedPartitions.filter { !isTiered($0) }.compactMap { stored.topic($0.topic) }
                 .filter { !$0.isInternal }.map(\.name)
         ).sorted()
+    }
+
+    /// The survivor's older retention and cleanup policy could delete what the point has kept.
+    private static func retentionChanges(from old: ClusterImage, to new: ClusterImage) -> [MetadataRecord] {
+        let topics = old.topicsByName.filter { new.topic($0.id) != nil }.map { ConfigResource.topic($0.name) }
+        return ([.brokerDefault] + topics).flatMap { resource -> [MetadataRecord] in
+            let (before, after) = (old.config(resource), new.config(resource))
+            return Set(before.keys).union(after.keys).sorted().filter {
+                $0.split(separator: ".").contains { $0 == "retention" || $0 == "cleanup" }
+                    && before[$0] != after[$0]
+            }.map { name in
+                after[name].map { .configSet(resource, name: name, value: $0) }
+                    ?? .configRemoved(resource, name: name)
+            }
+        }
     }
 }

@@ -8,15 +8,15 @@ package struct PointRetention {
     package struct Summary: Sendable {
         package let name: String
         package let time: Timestamp
-        /// Those with records.
-        let topics: Set<TopicID>
+        /// The offsets of each topic with records, by partition.
+        let topics: [TopicID: [Range<Offset>]]
         /// The manifests of the partitions that are behind. They can be older than those of an earlier point.
         package let carried: [TopicIDPartition: RemoteLogState.Manifest]
 
         package var id: Int64 { BucketLayout.offset(in: name) ?? 0 }
 
         package init(
-            name: String, time: Timestamp, topics: Set<TopicID> = [],
+            name: String, time: Timestamp, topics: [TopicID: [Range<Offset>]] = [:],
             carried: [TopicIDPartition: RemoteLogState.Manifest] = [:]
         ) {
             (self.name, self.time, self.topics, self.carried) = (name, time, topics, carried)
@@ -25,14 +25,33 @@ package struct PointRetention {
         package init(name: String, _ point: RestorePoint, _ logs: RemoteImage) {
             var carried: [TopicIDPartition: RemoteLogState.Manifest] = [:]
             for key in point.behind.keys { carried[key] = logs[key]?.manifest }
-            self.init(
-                name: name, time: point.time, topics: Set(logs.uploadedPartitions.map(\.topic)),
-                carried: carried)
+            var topics: [TopicID: [Range<Offset>]] = [:]
+            for key in logs.uploadedPartitions.sorted() {
+                guard let log = logs[key], let end = log.manifest?.end else { continue }
+                let skipped = Int(key.partition) - topics[key.topic, default: []].count
+                topics[key.topic, default: []] += repeatElement(0..<0, count: skipped) + [log.start..<end]
+            }
+            self.init(name: name, time: point.time, topics: topics, carried: carried)
+        }
+
+        /// Whether it has records that were written after one point, and deleted before the other.
+        func hasRecords(after earlier: Summary?, before later: Summary) -> Bool {
+            topics.contains { topic, partitions in
+                let (old, new) = (earlier?.topics[topic] ?? [], later.topics[topic] ?? [])
+                return partitions.enumerated().contains { index, offsets in
+                    let start = index < old.count ? old[index].upperBound : 0
+                    let end =
+                        index < new.count && !new[index].isEmpty ? new[index].lowerBound : offsets.upperBound
+                    return max(start, offsets.lowerBound) < min(end, offsets.upperBound)
+                }
+            }
         }
     }
 
     /// Two neighbouring points are at most about this fraction of their age apart.
     private static let spacing: Int64 = 8
+    /// How many more points stay for records that no other has. A topic that is trimmed all the time would keep all.
+    private static let sparedMax: Int = 256
 
     /// Oldest first.
     package private(set) var kept: [Summary] = []
@@ -42,13 +61,18 @@ package struct PointRetention {
     /// - Parameter points: oldest first. The last stays, and so does the one with `completeID`.
     package init(_ points: [Summary], completeID: Int64, retentionMs: Int64, now: Timestamp) {
         let cutoff = now.milliseconds - retentionMs
+        var spared: [Int] = []
         for (point, next) in zip(points, points.dropFirst()) {
             // A point is the state until the next one.
-            let isNeeded =
-                retentionMs > 0 && next.time.milliseconds > cutoff
-                && !Self.isThinned(point, before: next, now: now)
-            if isNeeded || point.id == completeID { kept.append(point) }
+            let isRetained = retentionMs > 0 && next.time.milliseconds > cutoff
+            if point.id == completeID || isRetained && !Self.isThinned(point, before: next, now: now) {
+                kept.append(point)
+            } else if isRetained, point.hasRecords(after: kept.last, before: next) {
+                spared.append(kept.count)
+                kept.append(point)
+            }
         }
+        for index in spared.dropLast(Self.sparedMax).reversed() { kept.remove(at: index) }
         kept += points.suffix(1)
         if kept.count > 1, kept[0].id != completeID {
             nextExpiry = Timestamp(milliseconds: kept[1].time.milliseconds + retentionMs)
@@ -61,6 +85,6 @@ package struct PointRetention {
         let width = max(1, (now.milliseconds - point.time.milliseconds) / spacing)
         let shift = Int64.bitWidth - 1 - width.leadingZeroBitCount
         return point.time.milliseconds >> shift == next.time.milliseconds >> shift
-            && point.topics.isSubset(of: next.topics)
+            && point.topics.keys.allSatisfy { next.topics[$0] != nil }
     }
 }

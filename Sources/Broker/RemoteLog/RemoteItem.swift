@@ -39,6 +39,12 @@ package struct RemoteItem: Hashable, Sendable {
 
     package var hasRecords: Bool { content == .batches }
 
+    /// Whether both are records, and this begins in the object where the other ends.
+    package func follows(_ other: RemoteItem) -> Bool {
+        hasRecords && other.hasRecords && name == other.name && partition == other.partition
+            && range.bytes.lowerBound == other.range.bytes.upperBound
+    }
+
     /// An estimate of its memory in the cache.
     var cost: Int { 2048 + Int(range.byteCount) * (hasRecords ? 1 : 3) }
 

@@ -30,6 +30,8 @@ package final class RemoteObjects {
     package private(set) var wanted: [RemoteItem] = []
     /// Likely to be wanted soon.
     package var readAhead: [RemoteItem] = []
+    /// So many adjacent blocks of `readAhead` may share a request.
+    package internal(set) var blocksPerRequest: Int = 1
     /// Where other histories are, if not where the metadata says.
     package var sources: [RemoteSource]?
     /// Only operations with the same value share cached items. One that must read the bucket itself takes a new value.

@@ -7,12 +7,26 @@ package import Vocabulary
 /// Reads the records of one manifest that lie before `bound`.
 package struct RemoteReader {
     package struct Batches {
-        package var bytes: [UInt8] = []
+        /// Parts of cached blocks, none of them empty.
+        package var pieces: [ArraySlice<UInt8>] = []
         package var aborted: [AbortedTransaction] = []
         package var end: Offset
+
+        package var byteCount: Int { pieces.reduce(0) { $0 + $1.count } }
+
+        /// A copy.
+        package var bytes: [UInt8] {
+            var joined: [UInt8] = []
+            joined.reserveCapacity(byteCount)
+            for piece in pieces { joined += piece }
+            return joined
+        }
     }
 
-    private static let readAheadBlocksMax: Int = 32
+    private static let readAheadSegmentsMax: Int = 32
+    /// A store spends less on one large request than on several small ones, but limits the rate of each. So
+    /// read-ahead merges blocks only as far as it keeps this many requests in flight.
+    private static let readAheadRequestsMin: Int = 7
 
     private let index: RemoteIndex
     package let bound: Offset
@@ -39,29 +53,24 @@ package struct RemoteReader {
             if tellsAborted, segment.hasAborted {
                 objects.readAhead.append(index.item(segment.name, .aborted, segment.index))
             }
-            // A part of a later item would be copied, and its rest again by the next read.
             guard
-                result.bytes.isEmpty
-                    || result.bytes.count + Int(item.range.byteCount) <= maxBytes && objects.has(item)
+                result.pieces.isEmpty
+                    || result.byteCount + Int(item.range.byteCount) <= maxBytes && objects.has(item)
             else { return false }
             let bytes = try objects.get(item).bytes
             let (range, end) = select(
                 in: bytes, from: result.end, maxBytes: maxBytes, minOneBatch: minOneBatch)
-            if result.bytes.isEmpty, range.count == bytes.count {
-                result.bytes = bytes
-            } else {
-                result.bytes += bytes[range]
-            }
+            if !range.isEmpty { result.pieces.append(bytes[range]) }
             result.end = end
             if range.upperBound == bytes.count { passed.append(item) }
             return range.upperBound == bytes.count && !range.isEmpty
         }
         if try addNext() { objects.optionally { () throws(RemoteError) in while try addNext() {} } }
-        if result.bytes.isEmpty { return result }
+        if result.pieces.isEmpty { return result }
         if tellsAborted { result.aborted = try index.aborted(in: from..<result.end) }
         // A reader of single batches jumps, and may come back.
         for item in passed where maxBytes > 1 { objects.cache.passed(item) }
-        objects.cache.noteRead(of: index.partition, from: from, to: result.end, byteCount: result.bytes.count)
+        objects.cache.noteRead(of: index.partition, from: from, to: result.end, byteCount: result.byteCount)
         if !passed.isEmpty { readAhead(from: result.end, tellsAborted: tellsAborted) }
         return result
     }
@@ -77,9 +86,10 @@ package struct RemoteReader {
             found = ($0, $1, $2)
             return false
         }
+        if Canary.downloadsForEachFetch.isChosen { found?.item.cacheScope = UInt64(offset.value) }
         guard let (whole, block, segment) = found else { return nil }
         let table = index.item(segment.name, .chunks, segment.chunks)
-        guard segment.chunks.byteCount > 0, !objects.has(whole),
+        guard segment.chunks.byteCount > 0, !objects.has(whole), !Canary.downloadsForEachFetch.isChosen,
             block.range.byteCount > wantedBytes || objects.has(table)
         else { return (whole, segment) }
         let chunks: ChunkTable
@@ -118,19 +128,27 @@ package struct RemoteReader {
     }
 
     private func readAhead(from: Offset, tellsAborted: Bool) {
-        var (left, bytesLeft) = (Self.readAheadBlocksMax, allowance(at: from))
+        var (segmentsLeft, bytesLeft) = (Self.readAheadSegmentsMax, allowance(at: from))
+        var (window, next): ([RemoteItem], RemoteItem?) = ([], nil)
         objects.optionally { () throws(RemoteError) in
             try forEachBlock(from: from) { item, block, segment in
                 bytesLeft -= Int(block.range.byteCount)
-                guard bytesLeft >= 0 else { return false }
-                objects.readAhead.append(item)
+                if block.range.position == 0 { segmentsLeft -= 1 }
+                guard bytesLeft >= 0, segmentsLeft >= 0 else {
+                    next = item
+                    return false
+                }
+                window.append(item)
                 if tellsAborted, segment.hasAborted, block.range.position == 0 {
                     objects.readAhead.append(index.item(segment.name, .aborted, segment.index))
                 }
-                left -= 1
-                return left > 0
+                return true
             }
         }
+        objects.blocksPerRequest = max(1, window.count / Self.readAheadRequestsMin)
+        // The last blocks wait until the window has moved far enough to fill their request.
+        let waiting = window.reversed().prefix { $0.name == next?.name && !objects.has($0) }
+        objects.readAhead += window.dropLast(waiting.count % objects.blocksPerRequest)
     }
 
     /// - Parameter time: skips the blocks whose records are all older.

@@ -68,7 +68,7 @@ package final class ControlEnvironment {
         broker.remote.fetchRate.limit(
             to: configs.integer(ofBroker: "remote.log.manager.fetch.max.bytes.per.second", else: .max))
         broker.remote.cache.limit(
-            to: Int(configs.integer(ofBroker: "remote.storage.cache.bytes", else: 64 << 20)))
+            to: Int(configs.integer(ofBroker: "remote.storage.cache.bytes", else: 128 << 20)))
         directories.cordon(configs.list(ofBroker: "cordoned.log.dirs"))
     }
 

@@ -81,7 +81,7 @@ package final class ControlServices {
     }
 
     package var inventory: LogDirectoryInventory {
-        LogDirectoryInventory(loop: loop, topics: topics, mover: mover)
+        LogDirectoryInventory(loop: loop, topics: topics, mover: mover, fileCheck: tiering.fileCheck)
     }
 
     func publishMetrics() {

@@ -7,6 +7,8 @@ package struct HTTPMessage {
     package var body: [UInt8] = []
     /// The part of a 200 response to keep, for servers that ignore the Range header.
     package var window: Range<Int>?
+    /// If the body has exactly their sum, it is received as `HTTPResponse.parts`.
+    package var partSizes: [Int] = []
     /// For successful responses.
     package var responseBytesMax: Int = 16 << 20
 

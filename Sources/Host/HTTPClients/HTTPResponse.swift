@@ -3,6 +3,8 @@ package struct HTTPResponse {
     package private(set) var status: Int = 0
     package private(set) var headers: [String: String] = [:]
     package private(set) var body: [UInt8] = []
+    /// Instead of `body`; see `HTTPMessage.partSizes`.
+    package private(set) var parts: [[UInt8]]?
     /// False if only the end of the connection marked the end of the body, which may therefore be incomplete.
     package private(set) var isDelimited: Bool = true
     private(set) var keepsAlive: Bool = false
@@ -32,7 +34,11 @@ package struct HTTPResponse {
             for start in stride(from: 0, to: kept.lowerBound, by: 1 << 20) {
                 _ = try stream.read(count: min(1 << 20, kept.lowerBound - start))
             }
-            body = try stream.read(count: kept.count)
+            if isSuccess, request.partSizes.count > 1, request.partSizes.reduce(0, +) == kept.count {
+                parts = try request.partSizes.map(stream.read(count:))
+            } else {
+                body = try stream.read(count: kept.count)
+            }
             if kept.upperBound < length { keepsAlive = false }
             return
         } else {

@@ -16,7 +16,8 @@ package final class PooledObjectStore: ObjectStore {
     private let s3: Result<S3Client, ObjectError>
     private let temporaryFiles: TemporaryFiles = TemporaryFiles()
     private let reads: RequestLane = RequestLane("store-get", threadsMax: 32)
-    private let others: RequestLane = RequestLane("store-other", threadsMax: 16)
+    /// Hashing an upload takes tens of milliseconds, which must not delay a data loop.
+    private let others: RequestLane = RequestLane("store-other", threadsMax: 32, isBackground: true)
     private let gate: CompletionGate = CompletionGate()
     private let timer: Monitor<Timer> = Monitor(Timer())
 
@@ -58,7 +59,7 @@ package final class PooledObjectStore: ObjectStore {
         switch location {
         case .bucket(let name, let prefix):
             return try S3Store(client: s3.get(), bucket: name, root: prefix, deadline: deadline).perform(
-                request.operation)
+                request)
         case .directory(let path):
             return try FileStore(root: path, temporaryFiles: temporaryFiles, deadline: deadline).perform(
                 request.operation)

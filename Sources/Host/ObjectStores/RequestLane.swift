@@ -1,3 +1,4 @@
+import CLinux
 import Glibc
 import HTTPClients
 import Platform
@@ -28,9 +29,12 @@ final class RequestLane: Sendable {
 
     private let name: String
     private let threadsMax: Int
+    private let isBackground: Bool
     private let state: Monitor<State> = Monitor(State())
 
-    init(_ name: String, threadsMax: Int) { (self.name, self.threadsMax) = (name, threadsMax) }
+    init(_ name: String, threadsMax: Int, isBackground: Bool = false) {
+        (self.name, self.threadsMax, self.isBackground) = (name, threadsMax, isBackground)
+    }
 
     var hasThreads: Bool { state.withLock { $0.threads > 0 && !$0.isStopped } }
 
@@ -43,6 +47,7 @@ final class RequestLane: Sendable {
             if state.threads < min(threadsMax, state.busyThreads + state.queue.count) {
                 state.threads += 1
                 HostThread.startWithoutSignals(name) { [self] in
+                    if isBackground { nt_lower_thread_priority() }
                     while runNext() {}
                 }
             }

@@ -17,7 +17,7 @@ extension ConfigCatalogue {
         ])
         addLines(.now, reach: .clusterWide, [
             .init(.long, "remote.storage.upload.interval.ms", "300000", .atLeast(100), "The age up to which records may be missing from the newest restore point. Needletail only."),
-            .init(.long, "remote.storage.cache.bytes", "67108864", .atLeast(1 << 20), "Memory for data read from the object store. Needletail only."),
+            .init(.long, "remote.storage.cache.bytes", "134217728", .atLeast(1 << 20), "Memory for data read from the object store. Needletail only."),
             .init(.long, "remote.storage.restore.lease.ms", "21600000", .atLeast(1000), "How long after a restored cluster stops its original keeps the objects that it uses. Needletail only."),
             .init(.long, "remote.storage.restore.retention.ms", "0", .atLeast(0), "How far back a restore can go. Deleted records stay in the bucket that much longer. Needletail only."),
             .init(.boolean, TieringConfig.skipsUploaded, "false", "A new replica of a topic with a local retention copies only the records that are not uploaded."),

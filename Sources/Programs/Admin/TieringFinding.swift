@@ -18,7 +18,7 @@ enum TieringFinding {
         "missing_original":
             "Copy the objects whose keys begin with that history id to this cluster's remote.storage.url.",
         "partial_restore_point":
-            "Wait for their uploads, or give them leaders. Until then the last complete point stays, and so do the objects of deleted records.",
+            "Wait for their uploads, or give them leaders. A leader logs why an upload fails; 'topic trim' passes a corrupt batch. Until then the last complete point stays, and so do the objects of deleted records.",
         "unfinished_topic_restore":
             "If 'needletail topic restore' was interrupted, run it again before remote.storage.restore.lease.ms has passed. The topic is read-only until then.",
         "unfinished_restore": "If 'needletail cluster restore' was interrupted, run it again.",

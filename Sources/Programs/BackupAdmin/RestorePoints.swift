@@ -44,8 +44,15 @@ package struct RestorePoints {
         var request = ReadRestorePointRequest()
         (request.url, request.history, request.point) = (url, point.history, point.name)
         fill(&request)
+        // The connection may wait for many minutes, but an object can be refused permanently.
+        let limit = connection.currentTime.adding(milliseconds: 30_000)
         return try connection.retrying {
             let response = try connection.call(request, to: .any)
+            if ErrorCode.of(response.errorCode) == .kafkaStorageError, connection.currentTime > limit,
+                let message = response.errorMessage
+            {
+                throw BackupError(message)
+            }
             try ClientError.check(response.errorCode, response.errorMessage)
             return response
         }

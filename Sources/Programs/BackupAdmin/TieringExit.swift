@@ -25,10 +25,8 @@ package struct TieringExit {
 
     package var isTiered: Bool {
         get throws {
-            let value = try connection.configs(AdminRequests.topicResource, topic).first {
-                $0.name == TieringConfig.enable
-            }?.value
-            return value?.lowercased().split(separator: " ") == ["true"]
+            let configs = try connection.configs(AdminRequests.topicResource, topic)
+            return TieringConfig.isEnabled(for: topic) { name in configs.first { $0.name == name }?.value }
         }
     }
 
@@ -44,6 +42,7 @@ package struct TieringExit {
             if !progress.awaitedBrokers.isEmpty, try !isTiered { return }
             if cleanPolls < 2 { try wait(progress) }
         }
+        try verifySoleReplicas()
         try connection.alter(
             AdminRequests.alterTopicConfigs(
                 topic, set: [(TieringConfig.enable, "false"), (TieringConfig.deleteOnDisable, "true")],
@@ -54,6 +53,25 @@ package struct TieringExit {
         if TopicName.isInternal(topic) || names.contains(SchemaConfig.managed) { return }
         try connection.alter(
             AdminRequests.alterTopicConfigs(topic, set: [], delete: [TieringConfig.deleteOnDisable]))
+    }
+
+    /// A read makes the broker verify each batch, and repair a corrupt one from the bucket while it still can.
+    private func verifySoleReplicas() throws {
+        let places = connection.view.partitions(of: topic).filter { connection.view[$0]?.replicas.count == 1 }
+        let offsets = OffsetOperations(connection)
+        for log in try offsets.locate(.earliest, in: places) {
+            var offset = log.start
+            while offset < log.end {
+                do {
+                    let next = try PageReader(connection).chunk(
+                        of: log.place, from: offset, bytesMax: 8 << 20)?.next.value
+                    offset = try next ?? offsets.locate(.earliest, in: [log.place])[0].start
+                } catch let error as PartitionError {
+                    throw BackupError(
+                        "cannot read the only replica of \(log.place), so tiering stays on: \(error.cause)")
+                }
+            }
+        }
     }
 
     private func poll() throws -> Progress {

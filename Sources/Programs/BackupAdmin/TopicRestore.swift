@@ -3,7 +3,7 @@ import Client
 import Messages
 import Metadata
 import Records
-import Vocabulary
+package import Vocabulary
 
 /// `topic restore`: copies a topic's committed records from a restore point into a new topic, at their offsets.
 ///
@@ -42,14 +42,14 @@ package struct TopicRestore {
                 point = try points.find(named: words[2], of: history, topic: name)
             } catch ClientError.broker(.resourceNotFound, _) {
                 throw BackupError(
-                    "topic \(target) is an unfinished restore, and its restore point is not there any more. If it is in another bucket, add --from. Otherwise delete the topic, or keep what was copied by deleting its config \(MirrorConfig.source)"
+                    "topic \(target) is an unfinished restore, and its restore point is not there any more. If it is in another bucket, add --from. Otherwise delete the topic, or keep what was copied with 'needletail mirror promote \(target) --force'"
                 )
             }
             guard point.topics.first.map({ "\($0.topicId)" }) == words[3],
                 try time == nil || points.find(at: time).name == point.name
             else {
                 throw BackupError(
-                    "topic \(target) is an unfinished restore of another topic or time; delete it, or choose another name with --as"
+                    "topic \(target) is an unfinished restore of another topic or time; to continue it, omit --at, or else delete it or choose another name with --as"
                 )
             }
         } else {
@@ -104,20 +104,54 @@ package struct TopicRestore {
         }
     }
 
-    private func create() throws {
-        let dropped = MirrorConfig.names + [TieringConfig.download] + configs.map(\.name)
+    /// How the new topic would fall short of the stored one. Changes nothing.
+    /// - Throws: `BackupError` if retention would empty it at once, unless it `isForced`.
+    package func warnings(at now: Timestamp) throws -> [String] {
+        var (values, warnings) = (try Self.configs(of: target, connection) ?? [:], [String]())
+        if !isResumed, let planned = try requestCreation(validateOnly: true), planned.errorCode == 0 {
+            for config in planned.configs ?? [] { values[config.name] = config.value }
+            if (1..<source.replicationFactor).contains(planned.replicationFactor) {
+                warnings.append(
+                    "the replication factor is lowered from \(source.replicationFactor) to \(planned.replicationFactor), the number of brokers"
+                )
+            }
+        }
+        for (name, value) in configs { values[name] = value }
+        guard let retentionMs = TieringConfig.retentionMs(config: { values[$0] }) else { return warnings }
+        let (stored, cutoff) = (
+            source.partitions.filter { $0.remoteBytes > 0 }, now.milliseconds - retentionMs
+        )
+        guard stored.contains(where: { $0.firstSegmentTimestamp < cutoff }) else { return warnings }
+        let losesAll = stored.allSatisfy { $0.newestTimestamp < cutoff }
+        let problem =
+            "\(losesAll ? "all" : "some") records are past the topic's retention.ms of \(retentionMs), and would be deleted again at once; to keep them, restore with --config retention.ms=-1"
+        if losesAll, !isForced { throw BackupError(problem) }
+        return warnings + [problem]
+    }
+
+    /// Lowers the replication factor only if the cluster has too few brokers, counting the stopped ones.
+    private func requestCreation(validateOnly: Bool) throws -> CreateTopicsResponse.CreatableTopicResult? {
+        let dropped =
+            MirrorConfig.names + [TieringConfig.download] + configs.map(\.name)
+            + (target == source.name ? [] : [SchemaConfig.managed])
         let kept = source.configs.filter { !dropped.contains($0.name) }.map {
             (name: $0.name, value: $0.value)
         }
-        let request = AdminRequests.createTopics(
-            [target], partitions: Int32(source.partitions.count),
-            replicationFactor: min(
-                source.replicationFactor, Int16(clamping: try connection.refresh(topics: []).brokers.count)),
-            configs: kept + configs + [(MirrorConfig.source, origin)], validateOnly: false)
-        for result in try connection.call(request).topics where result.errorCode != 0 {
-            _ = try? read { $0.releasesLease = true }
-            try ResourceError.check(result.errorCode, result.errorMessage, target)
+        var result: CreateTopicsResponse.CreatableTopicResult?
+        for factor in stride(from: source.replicationFactor, through: 1, by: -1) {
+            let request = AdminRequests.createTopics(
+                [target], partitions: Int32(source.partitions.count), replicationFactor: factor,
+                configs: kept + configs + [(MirrorConfig.source, origin)], validateOnly: validateOnly)
+            result = try connection.call(request).topics.first
+            if result?.errorCode != ErrorCode.invalidReplicationFactor.rawValue { break }
         }
+        return result
+    }
+
+    private func create() throws {
+        guard let result = try requestCreation(validateOnly: false), result.errorCode != 0 else { return }
+        _ = try? read { $0.releasesLease = true }
+        try ResourceError.check(result.errorCode, result.errorMessage, target)
     }
 
     private func copy(_ place: TopicPartition, didSkip: (String) -> Void, didCopy: (Int64) -> Void) throws {

@@ -182,6 +182,8 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
         package var startOffset: Int64 = 0
         package var endOffset: Int64 = 0
         package var remoteBytes: Int64 = 0
+        package var firstSegmentTimestamp: Int64 = 0
+        package var newestTimestamp: Int64 = 0
 
         package init() {}
 
@@ -190,12 +192,14 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             self.startOffset = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.startOffset")
             self.endOffset = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.endOffset")
             self.remoteBytes = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.remoteBytes")
+            self.firstSegmentTimestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.firstSegmentTimestamp")
+            self.newestTimestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.newestTimestamp")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions")
         }
 
         @_optimize(none)
         package func size(version: Int16) -> Int {
-            return 25
+            return 41
         }
 
         @_optimize(none)
@@ -203,6 +207,8 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             writeInt64(self.startOffset, out, &at)
             writeInt64(self.endOffset, out, &at)
             writeInt64(self.remoteBytes, out, &at)
+            writeInt64(self.firstSegmentTimestamp, out, &at)
+            writeInt64(self.newestTimestamp, out, &at)
             writeUVarint(0, out, &at)
         }
     }
@@ -222,7 +228,7 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             self.topicId = try readUUID(frame, &at, "DescribeRestorePointsResponse.points.topics.topicId")
             self.replicationFactor = try readInt16(frame, &at, "DescribeRestorePointsResponse.points.topics.replicationFactor")
             self.configs = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeRestorePointsResponse.points.topics.configs")
-            self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 25, "DescribeRestorePointsResponse.points.topics.partitions")
+            self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 41, "DescribeRestorePointsResponse.points.topics.partitions")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics")
         }
 

@@ -17,6 +17,7 @@ package struct RestoreClusterRequest: RequestMessage {
     package var force: Bool = false
     package var resetsBucket: Bool = false
     package var timestamp: Int64 = -1  // 1+
+    package var keepsExpired: Bool = false  // 1+
 
     package init() {}
 
@@ -30,6 +31,7 @@ package struct RestoreClusterRequest: RequestMessage {
         self.resetsBucket = try readBool(frame, &at, "RestoreClusterRequest.resetsBucket")
         if version >= 1 {
             self.timestamp = try readInt64(frame, &at, "RestoreClusterRequest.timestamp")
+            self.keepsExpired = try readBool(frame, &at, "RestoreClusterRequest.keepsExpired")
         }
         try skipTags(frame, &at, "RestoreClusterRequest")
     }
@@ -37,10 +39,11 @@ package struct RestoreClusterRequest: RequestMessage {
     @_optimize(none)
     package func size(version: Int16) -> Int {
         assert(version >= 1 || self.timestamp == -1, "RestoreClusterRequest.timestamp would be lost")
+        assert(version >= 1 || !self.keepsExpired, "RestoreClusterRequest.keepsExpired would be lost")
         var size: Int = 21
         size += stringSize(self.url, flexible: true)
         if version >= 1 {
-            size += 8
+            size += 9
         }
         return size
     }
@@ -55,6 +58,7 @@ package struct RestoreClusterRequest: RequestMessage {
         writeBool(self.resetsBucket, out, &at)
         if version >= 1 {
             writeInt64(self.timestamp, out, &at)
+            writeBool(self.keepsExpired, out, &at)
         }
         writeUVarint(0, out, &at)
     }

@@ -261,10 +261,12 @@ package final class Checkpoints: Sendable {
     }
 
     /// The log has older records again.
-    func lowerStart(_ partition: TopicPartition, _ topicID: TopicID, to offset: Offset) throws(DiskError) {
+    ///
+    /// - Parameter recoveryPoint: after those records. The journal may still have them, at their positions in the evicted segments.
+    func lowerStart(_ partition: TopicPartition, _ topicID: TopicID, to offset: Offset, recoveryPoint: Offset) throws(DiskError) {
         try journal.withLock { journal throws(DiskError) in
             guard let row = table.withLock({ $0.row(partition, topicID) }) else { return }
-            var marks = row.marks
+            var marks = row.marks.raised(to: LogMarks(recoveryPoint: recoveryPoint))
             marks.startOffset = offset
             try write([.init(partition: partition, topicID: topicID, marks: marks, cut: row.cutAt)], &journal)
             // A start that was seen earlier must not be noted now.

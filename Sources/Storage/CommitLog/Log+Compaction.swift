@@ -39,7 +39,7 @@ extension Log {
             return false
         }
         compaction.forgetUnreadable(in: first.baseOffset..<last.endOffset)
-        publish(afterCompaction: true)
+        publish(afterRewrite: true)
         return true
     }
 

@@ -38,6 +38,11 @@ extension Log {
         return log
     }
 
+    /// Where the first segment file of a log that is not open begins.
+    package static func firstSegmentOffset(of partition: TopicPartition, on disk: any Disk) throws(DiskError) -> Offset? {
+        Inventory(try disk.list(partition.description)).segments.min()
+    }
+
     /// Opens a log that is there already.
     ///
     /// After a clean stop that is a handful of system calls; else everything behind the recovery point is read and

@@ -109,13 +109,13 @@ package final class Log: @unchecked Sendable {
     package func byteCount(from: Offset, bound: Offset) -> Int { reader.byteCount(from: from, bound: bound) }
 
     /// Call after any change.
-    func publish(appended: [Boundaries.Recent] = [], afterCompaction: Bool = false) {
+    func publish(appended: [Boundaries.Recent] = [], afterRewrite: Bool = false) {
         store.manifest.needsFullUpdate = true
         publishTransactions()
         reader.show(
             segments.indices.map(segments.view), startOffset: startOffset, epochs: sequencer.epochs,
             appended: appended,
-            unreadable: compaction.unreadableBatches, rewritten: afterCompaction ? compaction.removals : nil)
+            unreadable: compaction.unreadableBatches, rewritten: afterRewrite ? compaction.removals : nil)
     }
 
     /// For appends and rolls. The cost does not depend on the number of older segments.

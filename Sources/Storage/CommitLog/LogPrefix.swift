@@ -1,4 +1,5 @@
 package import Ports
+import Records
 package import Vocabulary
 
 /// Collects the batches that precede a log, in a directory beside it, and then puts them in front of it.
@@ -9,7 +10,7 @@ package final class LogPrefix {
     private let staged: Log
     private var unsyncedBytes: Int = 0
 
-    /// - Parameter start: the base offset of the first batch.
+    /// - Parameter start: at or before the base offset of the first batch.
     package init(
         of partition: TopicPartition, _ topicID: TopicID, config: LogConfig, on disk: any Disk, start: Offset,
         now: Timestamp
@@ -36,6 +37,11 @@ package final class LogPrefix {
         _ = try staged.appendAsFollower(batches, now: now)
         unsyncedBytes += batches.count
         if unsyncedBytes >= Self.unsyncedBytesMax { try sync() }
+    }
+
+    package func skip(to offset: Offset, now: Timestamp) throws(LogError) {
+        let epoch = staged.sequencer.epochs.entries.last?.epoch.value ?? 0
+        try append(gapBatches(endOffset.value..<offset.value, leaderEpoch: epoch), now: now)
     }
 
     /// Call before `prepend`, so that it holds the log's lock only briefly.
@@ -77,7 +83,7 @@ package final class LogPrefix {
             }
             log.sequencer.setEpochs(epochs, changedFrom: log.endOffset)
             // Readers may remember where these batches were in the segments that were evicted.
-            log.publish(afterCompaction: true)
+            log.publish(afterRewrite: true)
             try log.makeDurable()
         } catch {
             throw .disk(error)
@@ -96,12 +102,22 @@ extension Log {
     /// At or before `startOffset`.
     package var firstSegmentOffset: Offset { segments[0].baseOffset }
 
+    /// Whether a segment's file was removed from outside. It stays readable until it is closed. Blocks.
+    package var lacksSegmentFile: Bool { segments.contains { !disk.exists($0.path) } }
+
     /// For an offset that the first segment holds. Blocks.
     package func lowerStart(to start: Offset) throws(LogError) {
         guard start >= firstSegmentOffset, start < startOffset else { return }
         do throws(DiskError) {
+            try finishSyncs()
+            try makeDurable()
+        } catch {
+            throw .disk(error)
+        }
+        guard recoveryPoint >= startOffset else { throw .stale }
+        do throws(DiskError) {
             try store.manifest.discard()
-            try checkpoints?.lowerStart(topicPartition, topicID, to: start)
+            try checkpoints?.lowerStart(topicPartition, topicID, to: start, recoveryPoint: recoveryPoint)
             sequencer.setStart(start)
             sequencer.dropEpochsBeforeStart()
             publish()

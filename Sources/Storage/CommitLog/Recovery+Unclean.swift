@@ -56,7 +56,7 @@ extension Recovery {
             if let next, next <= point {
                 end = try checkSealed(segment, next: next)
             } else {
-                if index > 0, end < segment.baseOffset, segment.baseOffset > point, !acceptGap(from: end, before: index) {
+                if index > 0, end < segment.baseOffset, segment.baseOffset > point, try !acceptGap(from: end, before: index) {
                     try checkEnd(end, of: log.segments[index - 1])
                     if let durable = start.durableOffset, end < durable {
                         throw LogError.corrupted(
@@ -92,11 +92,12 @@ extension Recovery {
     }
 
     /// Whether the log continues after the missing offsets.
-    private mutating func acceptGap(from end: Offset, before index: Int) -> Bool {
+    private mutating func acceptGap(from end: Offset, before index: Int) throws(LogError) -> Bool {
         let (previous, next) = (log.segments[index - 1], log.segments[index].baseOffset)
         if check?.explainsGap(after: previous, next: next) ?? log.config.cleanupCompact { return true }
         let isTruncatedByOperator = inventory.debris.contains(OfflineTruncation.markerName(of: previous.baseOffset))
         guard start.acceptsMissingSegments, log.config.cleanupCompact || isTruncatedByOperator else { return false }
+        try refuseIfUploaded(.init(segment: previous.baseOffset, position: previous.size, detail: "offsets \(end) to \(next) are missing"), upTo: next)
         report.warnings.append("offsets \(end) to \(next) are missing; the partition has no other intact replica and continues without them")
         return true
     }

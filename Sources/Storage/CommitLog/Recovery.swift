@@ -54,7 +54,19 @@ struct Recovery {
         guard start.acceptsMissingSegments else {
             throw .corrupted(path: path, offset: loss.segment, position: loss.position, detail: loss.detail)
         }
+        if let next = inventory.segments.filter({ $0 > loss.segment }).min() { try refuseIfUploaded(loss, upTo: next) }
         report.warnings.append("\(path): \(loss.detail); the partition has no other intact replica and continues without these records")
+    }
+
+    mutating func refuseIfUploaded(_ loss: SegmentCheck.Loss, upTo end: Offset) throws(LogError) {
+        guard start.uploaded.overlaps(loss.segment..<end) else { return }
+        // Continuing from the bucket would give up the intact later segments.
+        guard end <= start.uploaded.upperBound else {
+            return report.warnings.append("the bucket has the records before offset \(start.uploaded.upperBound); 'needletail topic restore --as' copies them")
+        }
+        throw .corrupted(
+            path: LogPaths.file(log.directory, loss.segment, ".log"), offset: loss.segment, position: loss.position,
+            detail: "\(loss.detail); the bucket has these records, see 'Recover a sole replica' in the manual")
     }
 
     /// The manifest must allow a compacted segment before recovery puts it in place.

@@ -11,6 +11,8 @@ package struct RecoveryStart: Equatable, Sendable {
     package var clean: Bool
     /// There is no other replica to repair from: open with what is left and warn, instead of throwing `corrupted`.
     package var acceptsMissingSegments = false
+    /// What the bucket has. A gap in a segment within these offsets is not accepted, because it would hide or replace that copy.
+    package var uploaded: Range<Offset> = 0..<0
     /// The topic has `write.caching`.
     package var cachesWrites = false
     /// The journal's replay may have extended a shortened segment, and left zeros below the recovery point.

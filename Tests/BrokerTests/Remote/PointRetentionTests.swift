@@ -7,7 +7,9 @@ struct PointRetentionTests {
     private static let (minute, day): (Int64, Int64) = (60_000, 86_400_000)
     private let topic = UUID128(high: 1, low: 2)
 
-    private func point(_ id: Int64, at ms: Int64, topics: Set<TopicID> = []) -> PointRetention.Summary {
+    private func point(_ id: Int64, at ms: Int64, topics: [TopicID: [Range<Offset>]] = [:])
+        -> PointRetention.Summary
+    {
         PointRetention.Summary(
             name: sortableText(id) + "-1", time: Timestamp(milliseconds: ms), topics: topics)
     }
@@ -24,7 +26,7 @@ struct PointRetentionTests {
         var kept: [PointRetention.Summary] = []
         let count = 10 * Self.day / step
         for id in 1...count {
-            kept.append(point(id, at: id * step, topics: id <= 1501 ? [topic] : []))
+            kept.append(point(id, at: id * step, topics: id <= 1501 ? [topic: [0..<Offset(id)]] : [:]))
             kept =
                 PointRetention(
                     kept, completeID: id, retentionMs: week, now: Timestamp(milliseconds: id * step)
@@ -34,6 +36,17 @@ struct PointRetentionTests {
         #expect(kept.count < 120 && kept.contains { $0.id == 1501 })
         #expect(ages[0] >= week && ages[1] < week)
         #expect(zip(ages, ages.dropFirst()).allSatisfy { $0 - $1 <= step + $0 / 8 })
+    }
+
+    @Test func `thinning spares a limited number of points whose records no other has`() {
+        func kept(_ offsets: [Range<Offset>]) -> [Int64] {
+            let points = zip(1..., offsets).map { point($0, at: $0, topics: [topic: [0..<0, $1]]) }
+            return PointRetention(
+                points, completeID: Int64(points.count), retentionMs: Self.day, now: 3_600_000
+            ).kept.map(\.id)
+        }
+        #expect(kept([0..<10, 0..<20, 19..<30, 20..<40, 35..<50]) == [2, 4, 5])
+        #expect(kept((0..<1000).map { Offset($0)..<Offset($0 + 1) }) == Array(744...1000))
     }
 
     @Test func `an idle cluster keeps the point before a deletion for the whole period`() {

@@ -115,10 +115,11 @@ struct FetchForwarder {
             var part = FetchFound.Part(slot: slot.slot, read: Partition.Read(error: .notLeaderOrFollower))
             if position < results.count, results[position].partitionIndex == slot.index {
                 (part.read, part.records) = (
-                    Partition.Read(results[position]), results[position].records ?? []
+                    Partition.Read(results[position]),
+                    results[position].records.flatMap { $0.isEmpty ? nil : [$0[...]] } ?? []
                 )
             }
-            forwarded.byteCount += part.records.count
+            forwarded.byteCount += part.byteCount
             forwarded.results.append((part, slot))
         }
     }

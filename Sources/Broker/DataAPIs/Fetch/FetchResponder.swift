@@ -11,7 +11,7 @@ import Vocabulary
 final class FetchResponder {
     private enum Records {
         case file(FileRegion)
-        case memory([UInt8])
+        case memory(ArraySlice<UInt8>)
     }
 
     private let loop: LoopEnvironment
@@ -50,10 +50,10 @@ final class FetchResponder {
                     recordBytes += slice.byteCount
                     count(slice.byteCount, from: partition, for: wait)
                 } else if !part.records.isEmpty {
-                    records.append((writer.count, .memory(part.records)))
-                    recordBytes += part.records.count
+                    for piece in part.records { records.append((writer.count, .memory(piece))) }
+                    recordBytes += part.byteCount
                     if part.read.isRemote, let partition = set[part.slot].partition {
-                        count(part.records.count, from: partition, for: wait)
+                        count(part.byteCount, from: partition, for: wait)
                     }
                 }
                 if flexible { writeTags(part, wait, &hints) }
@@ -117,7 +117,9 @@ final class FetchResponder {
     {
         writer.patchInt32(Int32(writer.count - 4 + recordBytes), at: 0)
         let before = queue.byteCount
-        var written = 0
+        var (written, copied) = (0, writer.count)
+        for case (_, .memory(let bytes)) in records { copied += bytes.count }
+        queue.makeRoom(for: copied)
         for (at, records) in records {
             queue.append(UnsafeRawBufferPointer(rebasing: writer.bytes[written..<at]))
             switch records {
@@ -159,7 +161,7 @@ final class FetchResponder {
             writer.noTags(flexible: flexible)
         }
         if wait.version >= 11 { writer.int32(read.preferredReplica.value) }
-        writer.arrayCount(read.slice?.byteCount ?? part.records.count, flexible: flexible)
+        writer.arrayCount(read.slice?.byteCount ?? part.byteCount, flexible: flexible)
     }
 
     private func writeTags(_ part: FetchFound.Part, _ wait: FetchWait, _ hints: inout LeaderHints) {

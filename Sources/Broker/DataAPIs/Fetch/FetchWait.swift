@@ -81,7 +81,9 @@ struct FetchFound {
         let slot: Int
         var read: Partition.Read
         /// From another broker or the bucket. Local records are a file region in `read`.
-        var records: [UInt8] = []
+        var records: [ArraySlice<UInt8>] = []
+
+        var byteCount: Int { records.reduce(0) { $0 + $1.count } }
     }
 
     /// The partitions with records, errors or other changes.

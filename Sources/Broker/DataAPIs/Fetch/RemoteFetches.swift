@@ -44,13 +44,15 @@ struct RemoteFetches {
                 from: entry.fetchOffset, maxBytes: maxBytes,
                 stepBytes: min(Int(entry.maxBytes), wait.maxBytes), minOneBatch: minOneBatch,
                 tellsAborted: wait.isolation == .readCommitted)
-            (part.records, part.read.aborted) = (batches.bytes, batches.aborted)
+            (part.records, part.read.aborted) = (batches.pieces, batches.aborted)
             // Compaction had removed everything up to the local log.
             if part.records.isEmpty, minOneBatch {
-                part.records = gapBatches(entry.fetchOffset.value..<remote.bound.value, leaderEpoch: -1)
+                part.records = [
+                    gapBatches(entry.fetchOffset.value..<remote.bound.value, leaderEpoch: -1)[...]
+                ]
             }
-            if part.records.isEmpty { return false }
-            (found.byteCount, found.isDue) = (found.byteCount + part.records.count, true)
+            if part.byteCount == 0 { return false }
+            (found.byteCount, found.isDue) = (found.byteCount + part.byteCount, true)
         } catch {
             switch error {
             case .pending:

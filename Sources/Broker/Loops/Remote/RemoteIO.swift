@@ -53,20 +53,20 @@ package final class RemoteIO {
 
     /// - Parameter decode: runs on the store's thread.
     package func send<Value: Sendable>(
-        _ operation: ObjectRequest.Operation, at url: String? = nil,
+        _ operation: ObjectRequest.Operation, at url: String? = nil, partSizes: [Int] = [],
         decode: @escaping @Sendable (ObjectResponse) -> Result<Value, ObjectError>,
         completion: @escaping (Result<Value, ObjectError>) -> Void
     ) {
         let (callback, remote) = (LoopCallback(on: loop, completion), broker.remote)
         turn.emit(
-            .object(ObjectRequest(operation, at: url)) { result in
+            .object(ObjectRequest(operation, at: url, partSizes: partSizes)) { result in
                 remote.count { counters in
                     counters.requests += 1
                     switch (operation, result) {
                     case (_, .failure): counters.failedRequests += 1
                     case (.put(_, let bytes), _): counters.uploadedBytes += UInt64(bytes.count)
                     case (.delete(let keys), _): counters.deletedObjects += UInt64(keys.count)
-                    case (_, .success(let response)): counters.downloadedBytes += UInt64(response.bytes.count)
+                    case (_, .success(let response)): counters.downloadedBytes += UInt64(response.byteCount)
                     }
                 }
                 return callback.mail(result.flatMap(decode))
@@ -125,32 +125,56 @@ package final class RemoteIO {
     }
 
     package func readAhead(for objects: RemoteObjects) {
+        var run: [RemoteItem] = []
         for item in exchange(&objects.readAhead, with: []) {
-            guard load(item, from: objects.sources, completion: nil) else { return }
+            let admission = admit(item, waiter: nil)
+            if case .refused = admission { break }
+            guard case .admitted = admission else { continue }
+            if let last = run.last, !item.follows(last) || run.count >= objects.blocksPerRequest {
+                download(exchange(&run, with: []), from: objects.sources)
+            }
+            run.append(item)
         }
+        if !run.isEmpty { download(run, from: objects.sources) }
     }
 
     /// - Returns: false if the caller must try again later. `completion` is not called then.
     package func load(
         _ item: RemoteItem, from sources: [RemoteSource]? = nil, completion: ((RemoteCache.Loaded) -> Void)?
     ) -> Bool {
-        let (remote, waiter) = (broker.remote, completion.map { LoopCallback(on: loop, $0) })
-        let isLimited = loop != .control && item.hasRecords
-        switch remote.cache.admit(
-            item, waiter: waiter, mayDownload: !isLimited || remote.fetchRate.nextFree(after: now) == nil,
-            now: now)
-        {
+        let waiter = completion.map { LoopCallback(on: loop, $0) }
+        switch admit(item, waiter: waiter) {
         case .refused: return false
         case .loading: break
         case .cached(let loaded): if let waiter { turn.emit(.post(waiter.mail(loaded))) }
-        case .admitted:
-            if isLimited { remote.fetchRate.charge(item.range.bytes.count, at: now) }
-            let source = (sources ?? broker.topology.current().image.remote.sources).first {
-                $0.history == item.name.history
-            }
-            let url = sources == nil ? source.map(remote.located)?.url : source?.url
-            send(.get(item.key, item.range.bytes), at: url, decode: { item.decode($0.bytes) }) {
-                [unowned self] loaded in
+        case .admitted: download([item], from: sources)
+        }
+        return true
+    }
+
+    private func admit(_ item: RemoteItem, waiter: LoopCallback<RemoteCache.Loaded>?) -> RemoteCache.Admission
+    {
+        let (remote, isLimited) = (broker.remote, loop != .control && item.hasRecords)
+        let admission = remote.cache.admit(
+            item, waiter: waiter, mayDownload: !isLimited || remote.fetchRate.nextFree(after: now) == nil,
+            now: now)
+        if isLimited, case .admitted = admission { remote.fetchRate.charge(item.range.bytes.count, at: now) }
+        return admission
+    }
+
+    /// Gets adjacent items with one request. A corrupt one does not fail the others.
+    private func download(_ items: [RemoteItem], from sources: [RemoteSource]?) {
+        let (remote, first, sizes) = (broker.remote, items[0], items.map(\.range.bytes.count))
+        let source = (sources ?? broker.topology.current().image.remote.sources).first {
+            $0.history == first.name.history
+        }
+        let url = sources == nil ? source.map(remote.located)?.url : source?.url
+        let range = first.range.bytes.lowerBound..<items[items.count - 1].range.bytes.upperBound
+        send(.get(first.key, range), at: url, partSizes: sizes) { response in
+            .success(zip(items, response.parts(of: sizes)).map { $0.decode($1) })
+        } completion: { [unowned self] (result: Result<[RemoteCache.Loaded], ObjectError>) in
+            for (index, item) in items.enumerated() {
+                let loaded = result.flatMap { $0[index] }
                 if sources == nil, let source, case .failure = loaded { remote.noteFailedRead(in: source) }
                 for case let waiter as LoopCallback<RemoteCache.Loaded> in remote.cache.complete(
                     item, with: loaded, now: now)
@@ -159,7 +183,6 @@ package final class RemoteIO {
                 }
             }
         }
-        return true
     }
 
     /// Clients see only an error code. The control loop logs its own failures.

@@ -113,6 +113,11 @@ package struct PartitionTier {
     }
 
     /// Blocks.
+    package func lacksSegmentFile() throws(Partition.Failure) -> Bool {
+        try partition.withLog { log, _ in log.lacksSegmentFile }
+    }
+
+    /// Blocks.
     package func firstSegment() throws(Partition.Failure) -> (Offset, LogConfig) {
         try partition.withLog { log, _ in (log.firstSegmentOffset, log.config) }
     }

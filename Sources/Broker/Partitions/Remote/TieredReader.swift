@@ -57,7 +57,7 @@ package struct TieredReader: Sendable {
         if let remote = try remote(at: from, objects) {
             let found = try remote.limited(to: bound).batches(
                 from: from, maxBytes: maxBytes, tellsAborted: tellsAborted)
-            if !found.bytes.isEmpty { return (found.bytes, found.aborted) }
+            if !found.pieces.isEmpty { return (found.bytes, found.aborted) }
             from = remote.bound
         }
         return try RemoteError.wrapping { () throws(LogError) in

@@ -28,6 +28,7 @@ package struct LogDirectoryInventory {
     let loop: ControlEnvironment
     let topics: HostedTopics
     let mover: LogMover
+    let fileCheck: SegmentFileCheck
 
     /// - Parameter wanted: the partitions by topic name. Nil: all.
     package func describe(_ wanted: [ExactText: Set<Int32>]?) -> [Directory] {
@@ -47,7 +48,8 @@ package struct LogDirectoryInventory {
                         let remote = topic.config.log.tiering.map {
                             (
                                 partition.tier.log?.manifest?.byteCount ?? 0, partition.tier.lagBytes,
-                                $0.downloads ? partition.tier.evictedCount : -1
+                                $0.downloads && fileCheck.hasPassed(partition)
+                                    ? partition.tier.evictedCount : -1
                             )
                         }
                         sizes.append((partition.id.partition, bytes, remote))

@@ -30,6 +30,8 @@ struct LogOpenJob: Sendable {
     var isCheckpointIdentified: Bool = true
     /// Set if the log's files are as they were when it was closed.
     var closed: (entry: ClosedLogTable.Entry, table: ClosedLogTable)?
+    /// See `RemoteLogState.evictableEnd`.
+    var evictableEnd: Offset = 0
 
     var key: TopicIDPartition { TopicIDPartition(topic: topicID, partition: id.partition) }
     var wasInPlace: Bool { highWatermark != nil }
@@ -44,14 +46,35 @@ struct LogOpenJob: Sendable {
         {
             return .closed(log)
         }
+        let opened = open(from: recovery, now: now)
+        guard case .failed(.corrupted) = opened, let first = evictMissingSegments() else { return opened }
+        var start = recovery
+        (start.logStartOffset, start.clean) = (first, false)
+        let warning = "the segments before offset \(first) are missing, and are now read from the bucket"
+        return open(from: start, warnings: [warning], now: now)
+    }
+
+    private func open(from start: RecoveryStart, warnings: [String] = [], now: Timestamp) -> OpenedLog {
         do throws(LogError) {
-            let (log, report) = try Log.open(
+            var (log, report) = try Log.open(
                 disk: disk, checkpoints: checkpoints, topicPartition: id, topicID: topicID,
-                config: config.log, start: recovery, now: now)
+                config: config.log, start: start, now: now)
+            report.warnings += warnings
             return .log(log, report)
         } catch {
             return .failed(error)
         }
+    }
+
+    /// Without another replica, moves the local start past missing first segments that the bucket can serve.
+    /// It removes no file, because the bucket may be damaged too.
+    /// - Returns: the new start, once it is durable.
+    private func evictMissingSegments() -> Offset? {
+        guard recovery.acceptsMissingSegments, let first = try? Log.firstSegmentOffset(of: id, on: disk),
+            first > recovery.logStartOffset ?? 0, first <= evictableEnd,
+            (try? checkpoints?.willDelete(id, topicID, below: first)) != nil
+        else { return nil }
+        return first
     }
 
     func create(now: Timestamp) -> OpenedLog {

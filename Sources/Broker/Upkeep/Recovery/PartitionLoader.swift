@@ -163,6 +163,9 @@ final class PartitionLoader {
         var recovery = home.directory?.recoveryStart(of: id, topic) ?? RecoveryStart()
         recovery.cachesWrites = config.writeCaching
         recovery.acceptsMissingSegments = state.replicas.count == 1 || hasNoIntactReplica(state)
+        let remote =
+            loop.image.remote[TopicIDPartition(topic: topic, partition: id.partition)] ?? RemoteLogState()
+        recovery.uploaded = remote.start..<remote.end
         recovery.mayPredateRemovalHistory = loop.image.metadataVersion < .coordinatedCompaction
         // Needs no storage epoch: only a broker that has run before can be in the ELR.
         let isWiped =
@@ -175,7 +178,7 @@ final class PartitionLoader {
             isRolledBack: isWiped && !Canary.trustsRestoredDirectory.isChosen
                 || home.directory?.rollback(from: loop.image) != nil,
             isCheckpointIdentified: home.directory?.checkpoints.hasTopicID(of: id) ?? true,
-            closed: existing.flatMap { closedLog(id, topic, in: $0) })
+            closed: existing.flatMap { closedLog(id, topic, in: $0) }, evictableEnd: remote.evictableEnd)
     }
 
     private func closedLog(_ id: TopicPartition, _ topic: TopicID, in index: Int) -> (

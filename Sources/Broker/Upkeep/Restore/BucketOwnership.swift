@@ -2,7 +2,7 @@ import Loops
 package import Metadata
 import Ports
 import RemoteLog
-import Vocabulary
+package import Vocabulary
 
 /// The operator's commands that change which objects the cluster regards as its own.
 package struct BucketOwnership {
@@ -32,15 +32,17 @@ package struct BucketOwnership {
     }
 
     /// From now on this cluster deletes the objects of its sources that it does not use.
+    /// - Parameter oldestGone: `force` covers this source and the later ones. By default, only the last.
     @_optimize(none)
-    package func ownSources(force: Bool) {
+    package func ownSources(force: Bool, since oldestGone: UUID128) {
         let remote = loop.image.remote
         guard !remote.sources.isEmpty, remote.schedule.restoring == nil else {
             return completion(
                 MetadataError(.invalidRequest, "This cluster has no completed restore or recovery."))
         }
         let sources = remote.sources.filter { !$0.isOwned }.map(loop.broker.remote.located)
-        inSequence(force ? [] : sources[...], requireGone) {
+        let earlier = sources.dropLast().prefix { $0.history != oldestGone }
+        inSequence(force ? earlier : sources[...], force ? requireGoneAncestor : requireGone) {
             inSequence(sources[...], { claim($0, force: force, then: $1) }) {
                 submit(.ownSources)
             }
@@ -86,15 +88,49 @@ package struct BucketOwnership {
         }
     }
 
+    /// The original may itself have been a drill beside a cluster that still runs.
+    private func requireGoneAncestor(_ source: RemoteSource, then next: @escaping () -> Void) {
+        let (layout, steps) = (BucketLayout(source.history), steps.onRefusal(next).onDataLoss { _ in next() })
+        steps.list(layout.claims, at: source.url, where: { _ in true }) { claims in
+            guard claims.isEmpty else { return next() }
+            steps.send(.get(layout.heartbeat, nil), at: source.url) {
+                guard Lease.expiry(in: $0.bytes) > loop.turn.now.expiryTime else { return next() }
+                completion(
+                    MetadataError(
+                        .policyViolation,
+                        "The original was itself a copy of history \(source.history), whose cluster may still run and would lose its objects. If that is gone too, add --history=\(source.history)."
+                    ))
+            }
+        }
+    }
+
+    /// A restored partition finds its original's segments only through its own manifest, once it has written one.
+    private func reset(_ marker: UInt64, force: Bool) {
+        let remote = loop.image.remote
+        let restored = remote.uploadedPartitions.filter { key in
+            guard let log = remote[key], let manifest = log.manifest, !manifest.isBackup else { return false }
+            return log.start < log.restoredEnd && remote.source(manifest.name.history)?.url == nil
+        }
+        guard !force, let url = remote.sources.last(where: { $0.url != nil })?.url, !restored.isEmpty else {
+            return submit(.resetStore(marker))
+        }
+        let names = Set(restored.compactMap { loop.image.topic($0.topic)?.name }).sorted()
+        completion(
+            MetadataError(
+                .policyViolation,
+                "The restored records of \(names.joined(separator: ", ")) are at \(url), but their index was in the lost bucket. A reset gives them up too, and after --original-is-gone deletes them there. First copy those objects, or use 'topic restore --from' if the original's restore point is still there. Then add --force."
+            ))
+    }
+
     /// Gives up what was uploaded to a store that is lost. The leaders then upload their local logs.
     @_optimize(none)
-    package func resetStore() {
+    package func resetStore(force: Bool) {
         guard loop.configs.remote.isEnabled, let marker = loop.image.remote.schedule.marker,
             let history = loop.image.history
         else {
             return completion(MetadataError(.invalidRequest, "The cluster uses no object store."))
         }
-        steps.onDataLoss { _ in submit(.resetStore(marker)) }.send(
+        steps.onDataLoss { _ in reset(marker, force: force) }.send(
             .get(BucketLayout(history.id).marker(marker), nil)
         ) { _ in
             completion(

@@ -19,6 +19,7 @@ package final class ClusterRestore {
     private var time: Timestamp?
     private var isDryRun: Bool = false
     private var acceptsDamage: Bool = false
+    private var keepsExpired: Bool = false
     private var warnings: [String] = []
 
     package init(
@@ -43,7 +44,10 @@ package final class ClusterRestore {
     ///   - history: nil if the location has only one.
     ///   - time: nil for the newest point.
     @_optimize(none)
-    package func restore(history: UUID128?, at time: Timestamp?, isDryRun: Bool, acceptsDamage: Bool) {
+    package func restore(
+        history: UUID128?, at time: Timestamp?, isDryRun: Bool, acceptsDamage: Bool, keepsExpired: Bool
+    ) {
+        self.keepsExpired = keepsExpired
         (self.time, self.isDryRun, self.acceptsDamage) = (time, isDryRun, acceptsDamage)
         finder.skipsCorruptPoints = acceptsDamage || time != nil
         let unfinished = loop.image.remote.schedule.restoring.flatMap(loop.image.remote.source)
@@ -194,8 +198,11 @@ package final class ClusterRestore {
     @_optimize(none)
     private func plan(_ candidate: StoredPoint) {
         let callback = LoopCallback<(Coordination, Int64)>(on: .control) { [self] znodes in
-            steps.run { [configs = loop.effectiveConfigs] _ in
-                Result { try RestorePlan(candidate, into: configs, znodes: znodes) }
+            steps.run { [configs = loop.effectiveConfigs, now = loop.turn.now.timestamp, keepsExpired] _ in
+                Result {
+                    try RestorePlan(
+                        candidate, into: configs, znodes: znodes, now: now, keepsExpired: keepsExpired)
+                }
             } then: { [self] result in
                 switch result {
                 case .failure(let error): fail(.invalidRequest, "The znodes cannot be restored: \(error)")

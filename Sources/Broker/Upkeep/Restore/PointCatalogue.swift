@@ -77,6 +77,8 @@ package struct PointCatalogue {
     /// records of the topic.
     @_optimize(none)
     package func describe(history: UUID128?, name: String?, at time: Timestamp?, topic: String?) {
+        // A check of the newest point must not pass for an earlier one.
+        finder.skipsCorruptPoints = name == nil && (time != nil || topic != nil)
         func search(_ history: UUID128) {
             if let name {
                 return finder.load(name, of: history) {
@@ -126,7 +128,7 @@ package struct PointCatalogue {
         let defaults = stored.defaults(differingFrom: loop.effectiveConfigs)
         finder.isExpired(stored) { isExpired in
             var entry = Entry(stored, isExpired: isExpired)
-            entry.warnings = stored.warnings(about: name == nil ? nil : topics[0].id)
+            entry.warnings = finder.warnings + stored.warnings(about: name == nil ? nil : topics[0].id)
             if name != nil { entry.warnings += stored.gaps(in: topics[0]) }
             entry.topics = topics.map { topic in
                 var configs = image.config(.topic(topic.name))

@@ -47,7 +47,22 @@ final class PointExpiry {
         let (layout, steps) = (
             BucketLayout(history), BucketSteps(io: loop.remote) { completion.take()?(.failure($0)) }
         )
-        let retentionMs = loop.configs.remote.pointRetentionMs
+        steps.list(layout.claims, where: { _ in true }) { [self] claims in
+            guard let claim = claims.first else {
+                return expire(before: newest, schedule, history, steps) { completion.take()?(.success($0)) }
+            }
+            let reason =
+                "a restored cluster has taken this one for gone, and uses its objects; once that cluster is gone, delete \(claim)"
+            steps.fail(.store(ObjectError(.refused, reason)))
+        }
+    }
+
+    private func expire(
+        before newest: RestoreSchedule.Point, _ schedule: RestoreSchedule, _ history: UUID128,
+        _ steps: BucketSteps,
+        then finish: @escaping (Outcome) -> Void
+    ) {
+        let (layout, retentionMs) = (BucketLayout(history), loop.configs.remote.pointRetentionMs)
         names(below: layout.points, steps) { [self] all in
             names(below: layout.tombstones, steps) { [self] marked in
                 let older = all.filter { $0 < newest.name }
@@ -72,9 +87,7 @@ final class PointExpiry {
                         { name, next in steps.send(.put(layout.tombstone(of: name), [])) { _ in next() } }
                     ) { [self] in
                         delete(expired, keeping: retention, schedule, history, steps) { [self] outcome in
-                            removeLeftovers(before: newest, layout, steps) {
-                                completion.take()?(.success(outcome))
-                            }
+                            removeLeftovers(before: newest, layout, steps) { finish(outcome) }
                         }
                     }
                 }
@@ -94,7 +107,9 @@ final class PointExpiry {
         summaries = summaries.filter { names.contains($0.key) }
         // A point that cannot be read is not given up for that: the next attempt may succeed.
         inSequence(names.filter { summaries[$0] == nil }[...]) { [self] name, proceed in
-            steps.point(layout.points + name) { [self] point, image in
+            steps.onDataLoss {
+                steps.fail(.store(ObjectError(.corrupt, "\($0); put that restore point back, or delete it")))
+            }.point(layout.points + name) { [self] point, image in
                 summaries[name] = PointRetention.Summary(name: name, point, image.remote)
                 proceed()
             }

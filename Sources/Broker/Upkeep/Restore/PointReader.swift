@@ -180,7 +180,7 @@ package final class PointReader {
                     AbortedTransaction(producerID: $0.producerID, firstOffset: $0.currentTransactionStart)
                 }
             return Page(
-                next: found.bytes.isEmpty ? nil : found.end, byteCount: Int64(found.bytes.count),
+                next: found.pieces.isEmpty ? nil : found.end, byteCount: Int64(found.byteCount),
                 records: found.bytes, aborted: aborted.sorted { $0.firstOffset < $1.firstOffset })
         } then: {
             completion(.success($0))

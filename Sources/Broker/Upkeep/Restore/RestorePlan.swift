@@ -30,11 +30,26 @@ package struct RestorePlan {
     private(set) var znodeSteps: [ImportStep] = []
 
     @_optimize(none)
-    init(_ stored: StoredPoint, into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64)) throws {
-        let (point, image) = (stored.point, stored.image)
+    init(
+        _ stored: StoredPoint, into target: EffectiveConfigs, znodes: (Coordination, zxid: Int64),
+        now: Timestamp, keepsExpired: Bool
+    ) throws {
+        let (point, expired) = (stored.point, stored.topicsWithExpiredRecords(at: now))
+        var image = stored.image
+        for name in expired where keepsExpired {
+            image.replay(
+                .configSet(.topic(name), name: "retention.ms", value: "-1"), at: image.lastOffset + 1)
+        }
         (clusterID, history, time, warnings) = (
             point.clusterID, stored.history, point.time, stored.warnings()
         )
+        if case let names = expired.joined(separator: ", "), !names.isEmpty {
+            warnings.append(
+                keepsExpired
+                    ? "retention.ms is set to -1 on \(names)."
+                    : "Records of \(names) are past their retention.ms, and are deleted right after the restore. A restore with --keep-expired keeps them."
+            )
+        }
         add(stored.sources.map { .remote(.source($0)) })
         add([
             .producerIDsAllocated(

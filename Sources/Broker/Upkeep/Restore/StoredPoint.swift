@@ -31,6 +31,20 @@ struct StoredPoint {
         point.defaults.filter { target.topic("", $0).value != $1 }
     }
 
+    /// The topics from which `retention.ms` would delete a segment at once.
+    func topicsWithExpiredRecords(at now: Timestamp) -> [String] {
+        image.topicsByName.filter { topic in
+            let retentionMs = TieringConfig.retentionMs { name in
+                image.config(.topic(topic.name))[name] ?? point.defaults.first { $0.name == name }?.value
+            }
+            guard let retentionMs, !topic.isInternal else { return false }
+            return (0..<topic.partitionCount).contains {
+                let manifest = image.remote[TopicIDPartition(topic: topic.id, partition: $0)]?.manifest
+                return manifest?.firstTime ?? .max < now.milliseconds - retentionMs
+            }
+        }.map(\.name)
+    }
+
     /// What a copy of the topic would lack, though the point is complete.
     func gaps(in topic: TopicState) -> [String] {
         var lines: [String] = []

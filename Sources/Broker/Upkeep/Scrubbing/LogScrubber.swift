@@ -4,9 +4,10 @@ import Loops
 import Metadata
 import Partitions
 import Ports
+import RemoteLog
 import Vocabulary
 
-/// Verifies this broker's logs in the background, and repairs corrupt batches from other replicas.
+/// Verifies this broker's logs in the background, and repairs corrupt batches from other replicas or the bucket.
 final class LogScrubber {
     private static let suspectsMax: Int = 100
     /// After a start, recovery and catching up need the disk more.
@@ -73,7 +74,7 @@ final class LogScrubber {
         }
     }
 
-    /// Asks the next in-sync replica for the corrupt batch.
+    /// Asks the next in-sync replica for the corrupt batch, and last the bucket.
     @_optimize(none)
     private func repair(_ scrub: LogScrub) {
         guard let partition = scrub.partition, let damage = scrub.damage else {
@@ -85,6 +86,19 @@ final class LogScrubber {
         }
         let source = loop.image.partitions[partition.key]?.isr.first {
             $0 != loop.nodeID && !scrub.asked.contains($0) && loop.image.brokers[$0]?.isFenced == false
+        }
+        if source == nil, let manifest = partition.tier.log?.manifest, !manifest.isBackup,
+            scrub.asked.insert(.none).inserted
+        {
+            return loop.remote.run { [offset = scrub.wantedOffset] objects throws(RemoteError) in
+                try RemoteReader(RemoteIndex(partition.key, manifest, objects), bound: manifest.end).batches(
+                    from: offset, maxBytes: 1
+                ).bytes
+            } completion: { [unowned self] result in
+                // An empty offer is refused, and the loss is then logged.
+                scrub.offer((try? result.get()) ?? [])
+                run(scrub)
+            }
         }
         guard let source else {
             loop.log(
@@ -110,7 +124,7 @@ final class LogScrubber {
             loop.log(
                 .error,
                 readError == nil
-                    ? "A compacted log is corrupt; it is copied again if other replicas are in sync."
+                    ? "A compacted log is corrupt; it is copied again if other replicas are in sync. Otherwise see 'Recover a sole replica' in the manual."
                     : "A log cannot be read; check the disk. It is copied again if other replicas are in sync.",
                 partition.id.logFields + (readError.map { [("reason", "\($0)")] } ?? []))
         }

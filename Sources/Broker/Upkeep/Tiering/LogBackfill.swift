@@ -47,7 +47,8 @@ final class LogBackfill {
             let batches = try RemoteReader(index, bound: min(end, manifest.end)).batches(
                 from: from, maxBytes: Self.stepBytes
             ).bytes
-            guard let first = try? BatchHeader(batches.span.bytes) else {
+            let first = try? BatchHeader(batches.span.bytes)
+            guard first != nil || end <= manifest.end else {
                 throw .store(
                     ObjectError(.notFound, "offset \(from) is neither in the local log nor in the manifest"))
             }
@@ -55,10 +56,13 @@ final class LogBackfill {
                 if prefix == nil {
                     prefix = try LogPrefix(
                         of: partition.id, partition.topicID, config: config, on: partition.disk.disk,
-                        start: Offset(first.baseOffset), now: now)
+                        start: min(from, Offset(first?.baseOffset ?? .max)), now: now)
                 }
             } catch { throw .local(.disk(error)) }
-            try RemoteError.wrapping { () throws(LogError) in try prefix?.append(batches, now: now) }
+            try RemoteError.wrapping { () throws(LogError) in
+                // A topic that was once compacted has offsets without batches.
+                try first == nil ? prefix?.skip(to: end, now: now) : prefix?.append(batches, now: now)
+            }
             objects.unpinAll()
             throw .pending
         }

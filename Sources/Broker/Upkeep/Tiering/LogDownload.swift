@@ -38,7 +38,7 @@ final class LogDownload {
         if next == nil, verifiedEnd < manifest.end, partition.reader?.byteCount ?? 0 > 0 {
             let found = try RemoteReader(index, bound: manifest.end).batches(
                 from: max(from, verifiedEnd), maxBytes: Self.stepBytes)
-            verifiedEnd = found.bytes.isEmpty ? manifest.end : found.end
+            verifiedEnd = found.pieces.isEmpty ? manifest.end : found.end
             objects.unpinAll()
             throw .pending
         }
@@ -48,13 +48,20 @@ final class LogDownload {
                 after: producers[0].offset == from ? producers[0] : ProducerTracker(at: from),
                 compactedEnd: manifest.isBackup ? manifest.end : nil)
         }
-        guard let first = try? BatchHeader(found.bytes.span.bytes) else {
+        let batches = found.bytes
+        guard let first = try? BatchHeader(batches.span.bytes) else {
             return try append(ending(from: from, manifest))
         }
-        try append(found.bytes, spansStart: first.baseOffset < from.value)
+        try append(batches, spansStart: first.baseOffset < from.value)
         next = found.end
         objects.unpinAll()
         throw .pending
+    }
+
+    /// Where the transactions begin whose markers the bucket lacks, and that no restore has aborted.
+    var undecidedTransactions: [Offset] {
+        guard let manifest = log.manifest, log.restoredEnd <= manifest.end else { return [] }
+        return producers.last?.openTransactions.map(\.currentTransactionStart) ?? []
     }
 
     /// Passes the offsets that the bucket has no records for. After a cluster restore, aborts the open transactions.

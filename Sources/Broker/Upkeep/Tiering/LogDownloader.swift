@@ -90,6 +90,12 @@ final class LogDownloader {
     private func finish(_ job: Job) {
         guard isListed(job) else { return }
         current[job.partition.key] = nil
+        if let offsets = job.download?.progress.undecidedTransactions, !offsets.isEmpty {
+            loop.log(
+                .warning,
+                "Downloaded transactions may have lost their markers, and a later commit would include them. If so, stop their producers and run 'needletail transaction abort --start-offset'.",
+                job.partition.id.logFields + [("offsets", "\(offsets)")])
+        }
         job.partition.tier.endRestore(in: job.epoch)
         if let state = loop.image.partitions[job.partition.key] { roles.assign(state, to: job.partition) }
     }

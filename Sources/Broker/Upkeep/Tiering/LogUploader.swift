@@ -32,7 +32,7 @@ final class LogUploader {
         init(_ partition: Partition, epoch: LeaderEpoch) { (self.partition, self.epoch) = (partition, epoch) }
     }
 
-    private static let uploadsMax: Int = 32
+    private static let uploadsMax: Int = 64
     private static let backlogUploadsMax: Int = 16
     private static let backlogSegments: Int = 2
     /// A restore point does not wait for a partition that has failed more often in a row.

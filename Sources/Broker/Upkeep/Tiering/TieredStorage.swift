@@ -12,6 +12,7 @@ final class TieredStorage {
     let cut: RestorePointCut
     private let loop: ControlEnvironment
     private let topics: HostedTopics
+    let fileCheck: SegmentFileCheck
     private let roles: ReplicaRoles
     private let store: StoreMonitor
     private let uploader: LogUploader
@@ -36,6 +37,7 @@ final class TieredStorage {
             loop: loop, topics: topics, controller: controller, store: store, seed: seed &+ 1)
         downloader = LogDownloader(loop: loop, roles: roles, disks: disks)
         backfiller = LogBackfiller(loop: loop, topics: topics, disks: disks)
+        fileCheck = SegmentFileCheck(loop: loop)
         sources = SourceMonitor(loop: loop)
         cut = RestorePointCut(loop: loop, topics: topics, controller: controller, uploader: uploader)
         writer = RestorePointWriter(loop: loop, controller: controller, store: store, seed: seed &+ 2)
@@ -59,7 +61,9 @@ final class TieredStorage {
         enabledAt = enabledAt ?? now
         loop.broker.remote.count {
             ($0.downloadProblem, $0.deletionProblem) = (downloader.problem, collector.problem)
-            ($0.backfillProblem, $0.missingSource) = (backfiller.problem, sources.missing)
+            ($0.backfillProblem, $0.missingSource) = (
+                backfiller.problem ?? fileCheck.problem, sources.missing
+            )
             $0.restorePointAgeMs = max(
                 0,
                 now.milliseconds - (loop.image.remote.schedule.completeTime ?? enabledAt ?? now).milliseconds)
@@ -126,6 +130,7 @@ final class TieredStorage {
         }
         loop.broker.remote.count { ($0.remoteBytes, $0.remoteSegments, $0.lagBytes) = totals }
         backfiller.check(downloading)
+        fileCheck.check(downloading)
         guard loop.image.restorePointWriter == loop.nodeID, sources.areLocated else { return }
         leases.renewIfDue()
         if store.isVerified { leases.sendHeartbeatIfDue() }

@@ -12,6 +12,7 @@ final class S3Client: Sendable {
         var key: String = ""
         var query: [String: String] = [:]
         var range: Range<Int>?
+        var partSizes: [Int] = []
         var body: [UInt8] = []
         /// The root element that a successful response must have.
         var result: String?
@@ -58,7 +59,9 @@ final class S3Client: Sendable {
                 method: call.method,
                 url: redirected.take() ?? address.url(bucket: bucket, key: call.key, region: region),
                 query: call.query, headers: headers, body: call.body, window: call.range)
-            if call.readsObject { request.responseBytesMax = Self.objectBytesMax }
+            if call.readsObject {
+                (request.responseBytesMax, request.partSizes) = (Self.objectBytesMax, call.partSizes)
+            }
             signer.sign(&request, digest: digest)
             do throws(ObjectError) {
                 let response = try http.send(request, deadline)

@@ -9,10 +9,10 @@ struct S3Store {
     let root: String
     let deadline: Deadline
 
-    func perform(_ operation: ObjectRequest.Operation) throws(ObjectError) -> ObjectResponse {
-        switch operation {
+    func perform(_ request: ObjectRequest) throws(ObjectError) -> ObjectResponse {
+        switch request.operation {
         case .get(let key, let range?) where range.isEmpty: _ = try get(key, 0..<1)
-        case .get(let key, let range): return ObjectResponse(bytes: try get(key, range))
+        case .get(let key, let range): return try get(key, range, partSizes: request.partSizes)
         case .put(let key, let bytes):
             _ = try send(S3Client.Call(method: "PUT", key: root + key, body: bytes))
         case .delete(let keys): if !keys.isEmpty { try delete(keys) }
@@ -27,18 +27,23 @@ struct S3Store {
     }
 
     /// Callers take a short result for the end of the object, so every response must prove that it is complete.
-    private func get(_ key: String, _ range: Range<Int>?) throws(ObjectError) -> [UInt8] {
-        let response = try send(S3Client.Call(method: "GET", key: root + key, range: range)).response
+    private func get(_ key: String, _ range: Range<Int>?, partSizes: [Int] = []) throws(ObjectError)
+        -> ObjectResponse
+    {
+        let response = try send(
+            S3Client.Call(method: "GET", key: root + key, range: range, partSizes: partSizes)
+        ).response
+        let object = ObjectResponse(parts: response.parts ?? [response.body])
         switch (response.status, range) {
-        case (416, _?): return []
-        case (200, _) where response.isDelimited || response.body.count == range?.count: return response.body
+        case (416, _?): return ObjectResponse()
+        case (200, _) where response.isDelimited || object.byteCount == range?.count: return object
         case (206, let range?):
             let numbers = (response.headers["content-range"] ?? "").split { !$0.isNumber }.compactMap {
                 Int($0)
             }
             let expected = range.clamped(to: 0..<(numbers.count == 3 ? numbers[2] : .max))
-            if numbers.first == range.lowerBound, response.body.count == expected.count {
-                return response.body
+            if numbers.first == range.lowerBound, object.byteCount == expected.count {
+                return object
             }
         default: break
         }

@@ -14,13 +14,23 @@ package enum TieringConfig {
         isEnabled(for: topic, image.config(.topic(topic)))
     }
 
+    private static func isEnabled(for topic: String, _ values: Controller.Values) -> Bool {
+        isEnabled(for: topic) { values[$0] }
+    }
+
     /// Schemas and consumer positions are backed up unless the operator opts out. A restore aborts open transactions,
     /// and needs no transaction state.
-    private static func isEnabled(for topic: String, _ values: Controller.Values) -> Bool {
+    package static func isEnabled(for topic: String, config: (String) -> String?) -> Bool {
         if topic == TopicName.transactionState { return false }
-        return isOn(values[enable])
-            || (TopicName.isInternal(topic) || SchemaConfig.isManaged(values))
-                && !isOn(values[deleteOnDisable])
+        return isOn(config(enable))
+            || (TopicName.isInternal(topic) || config(SchemaConfig.managed) != nil)
+                && !isOn(config(deleteOnDisable))
+    }
+
+    /// Nil if a topic with these effective configs deletes nothing by time.
+    package static func retentionMs(config: (String) -> String?) -> Int64? {
+        guard ConfigDefinition.list(config("cleanup.policy") ?? "").contains("delete") else { return nil }
+        return Int64(ConfigDefinition.trimmed(config("retention.ms") ?? "")).flatMap { $0 < 0 ? nil : $0 }
     }
 
     private static func isOn(_ value: String?) -> Bool {
@@ -63,7 +73,10 @@ package enum TieringConfig {
                     "A compacted topic cannot have remote.log.copy.disable=true: deleted keys would stay in its backup."
                 )
             }
-            if !settings.cleanupCompact { try checkRetention(settings) }
+            // A default may have changed under the topic, which must not keep it from leaving tiering.
+            if !settings.cleanupCompact, !isOn(new[download]) || isOn(old[download]) && new != old {
+                try checkRetention(settings)
+            }
             return []
         }
         guard isEnabled(for: topic, old) else { return [] }

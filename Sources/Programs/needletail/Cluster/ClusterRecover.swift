@@ -144,6 +144,12 @@ struct ClusterRecover: ParsableCommand {
                     + "After the start, abort those that 'needletail transaction list --hanging --silent-for 0' shows."
             )
         }
+        if case let topics = recovery.catchUp.topicsBehindGroups, !topics.isEmpty {
+            lines.append(
+                "Group positions continue from it too, so they can be past the end of \(topics.joined(separator: ", ")), and would then skip new records. "
+                    + "Before producers return, move those back with 'needletail group reset' and 'needletail queue reset'."
+            )
+        }
         if case let topics = recovery.catchUp.unknownTopics, !topics.isEmpty {
             lines.append(
                 "It also has records of \(topics.joined(separator: ", ")) that this broker knows nothing of. "

@@ -21,6 +21,8 @@ struct ClusterResetBucket: ParsableCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Only check that the bucket is lost.") var dryRun: Bool = false
+    @Flag(help: "On a restored cluster, also give up the records in the original's bucket.") var force: Bool =
+        false
     @Flag(help: "Do not ask for confirmation.") var yes: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
 
@@ -47,7 +49,7 @@ struct ClusterResetBucket: ParsableCommand {
 
     private func send(validateOnly: Bool, to target: AdminRoute, _ session: AdminSession) throws {
         var request = RestoreClusterRequest()
-        (request.resetsBucket, request.validateOnly) = (true, validateOnly)
+        (request.resetsBucket, request.validateOnly, request.force) = (true, validateOnly, force)
         let response = try session.call(request, to: target)
         guard response.errorCode != 0 else { return }
         throw Failure.failed(

@@ -41,6 +41,8 @@ struct ClusterRestore: ParsableCommand {
             "Restore although objects are missing or the point has expired, or take over although the original may still run."
     )
     var force: Bool = false
+    @Flag(help: "Set retention.ms=-1 on the topics that have records past their retention.") var keepExpired:
+        Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
 
     private static let neverRestored: [String] = [
@@ -50,7 +52,8 @@ struct ClusterRestore: ParsableCommand {
 
     func validate() throws {
         if list || verify {
-            guard list != verify, !originalIsGone, !force, !dryRun, !list || selection.at == nil else {
+            guard list != verify, !originalIsGone, !force, !dryRun, !keepExpired, !list || selection.at == nil
+            else {
                 throw ValidationError("--list takes only --from and --history, and --verify also --at.")
             }
             return
@@ -58,8 +61,8 @@ struct ClusterRestore: ParsableCommand {
         guard (selection.from == nil) == originalIsGone else {
             throw ValidationError("Give either --from or --original-is-gone.")
         }
-        if originalIsGone, selection.history != nil || selection.at != nil {
-            throw ValidationError("--history and --at require --from.")
+        if originalIsGone, selection.history != nil && !force || selection.at != nil || keepExpired {
+            throw ValidationError("--history, --at and --keep-expired require --from.")
         }
     }
 
@@ -73,8 +76,9 @@ struct ClusterRestore: ParsableCommand {
             selection.from ?? "", selection.history.flatMap { UUID128($0) } ?? .zero
         )
         (request.validateOnly, request.originalIsGone, request.force) = (dryRun, originalIsGone, force)
-        request.timestamp = selection.at ?? -1
-        let response = try session.call(request, to: .any, versionMin: selection.at == nil ? 0 : 1)
+        (request.timestamp, request.keepsExpired) = (selection.at ?? -1, keepExpired)
+        let response = try session.call(
+            request, to: .any, versionMin: selection.at == nil && !keepExpired ? 0 : 1)
         guard response.errorCode == 0 else {
             throw Failure.failed(
                 response.errorMessage

@@ -33,7 +33,10 @@ struct TopicRestoreCommand: ParsableCommand {
         name: .shortAndLong,
         help: ArgumentHelp("Replace a config of the topic. May be repeated.", valueName: "name=value"))
     var config: [ConfigPair] = []
-    @Flag(help: "Use an expired point, and skip the segments that are missing or corrupt.") var force: Bool =
+    @Flag(
+        help:
+            "Use an expired point or one past the topic's retention, and skip the segments that are missing or corrupt."
+    ) var force: Bool =
         false
     @Flag(help: "Show what would return, and change nothing.") var dryRun: Bool = false
     @Flag(help: "Print JSON.") var json: Bool = false
@@ -53,7 +56,10 @@ struct TopicRestoreCommand: ParsableCommand {
         (restore.isForced, restore.configs) = (force, config.map { ($0.name, $0.value) })
         let (point, partitions) = (restore.point, restore.source.partitions)
         let total = partitions.reduce(0) { $0 + $1.remoteBytes }
-        for warning in point.warnings { complain("warning: \(warning)") }
+        let warnings =
+            try point.warnings
+            + explainingBackupErrors(needs: needs) { try restore.warnings(at: wallClock()) }
+        for warning in warnings { complain("warning: \(warning)") }
         var skipped: [String] = []
         if !dryRun {
             try session.allow(.change)
@@ -89,7 +95,7 @@ struct TopicRestoreCommand: ParsableCommand {
             JSON.object([
                 ("topic", .string(target)), ("from", .string(name)), ("timestamp", .int(point.timestamp)),
                 ("dryRun", .bool(dryRun)),
-                ("partitions", .array(rows)), ("warnings", .strings(point.warnings)),
+                ("partitions", .array(rows)), ("warnings", .strings(warnings)),
                 ("skipped", .strings(skipped)),
             ]))
     }

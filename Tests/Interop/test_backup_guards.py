@@ -1,0 +1,212 @@
+"""The bucket's copy survives local damage and mistaken commands, and a restore says what it cannot bring back."""
+
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+
+import pytest
+from confluent_kafka import Producer
+
+from broker import eventually, needletail
+from cluster import logged
+from mirroring import transactional_producer
+from share_workers import now_ms
+from tiering import (
+    EARLIEST_LOCAL,
+    RETAINED,
+    TIERED,
+    contents,
+    holds,
+    numbered,
+    offset,
+    properties,
+    wait_collection,
+    wait_evicted,
+    wait_restore_point,
+)
+
+BACKED_UP = TIERED | {"local.retention.ms": "-2"}
+# Ten fill a segment.
+LARGE = numbered(40, size=100_000)
+
+
+@pytest.fixture
+def bucket(tmp_path):
+    return tmp_path / "prod"
+
+
+@pytest.fixture
+def start(new_cluster, bucket):
+    return lambda count=1, extra={}, at=bucket: new_cluster(count, properties(f"file://{at}") | extra).start()
+
+
+def fill(cluster, config, values, key=lambda value: value[:3]):
+    cluster.create("t", [[server.number for server in cluster.servers]], config)
+    producer = Producer(cluster.client_config({"batch.num.messages": 1}))
+    for value in values:
+        producer.produce("t", value, key(value))
+    assert producer.flush(30) == 0
+    wait_restore_point(cluster)
+    return cluster
+
+
+def second_segment(cluster):
+    return sorted(cluster.servers[0].partition_directory("t").glob("*.log"))[1]
+
+
+def recover(server):
+    return needletail("cluster", "recover", str(server.write_properties()), "--yes")
+
+
+@pytest.mark.parametrize("damage", ["missing", "corrupt"])
+def test_a_sole_replica_is_repaired_from_the_bucket_before_tiering_ends(start, damage):
+    cluster = fill(start(), BACKED_UP, LARGE)
+    cluster.stop()
+    path = second_segment(cluster)
+    if damage == "missing":
+        path.unlink()
+        cluster.start()
+        eventually(lambda: "OFFLINE" in cluster.tool("cluster", "status", code=None), 30)
+        cluster.stop()
+        path.with_name(f"{0:020}.log").unlink()
+    else:
+        path.write_bytes(path.read_bytes().replace(b"15.xxx", b"15.yxx"))
+    assert "tiering is off" in cluster.start().tool("topic", "disable-tiering", "t")
+    assert cluster.values("t") == {0: LARGE}
+
+
+def test_tiering_stays_on_while_a_removed_segment_is_still_readable(start, tmp_path):
+    cluster = fill(start(), BACKED_UP, LARGE)
+    path = second_segment(cluster)
+    moved = path.rename(tmp_path / "moved")
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(cluster.tool, "topic", "disable-tiering", "t")
+        eventually(lambda: "a segment file is missing" in cluster.tool("cluster", "status", code=None), 30)
+        assert not wait([command], timeout=3).done
+        moved.rename(path)
+        assert "tiering is off" in command.result()
+
+
+def test_a_gap_that_the_bucket_cannot_fill_keeps_the_later_segments(start):
+    cluster = fill(start(), BACKED_UP, LARGE[:12])
+    cluster.tool("topic", "alter", "t", "--config", "remote.log.copy.disable=true")
+    wait_restore_point(cluster)
+    for value in LARGE[12:22]:
+        cluster.write("t", {0: [value]})
+    cluster.stop()
+    second_segment(cluster).unlink()
+    assert cluster.start().values("t") == {0: LARGE[:10] + LARGE[20:22]}
+    assert logged(cluster.servers[0], "the bucket has the records before offset 12")
+
+
+def test_a_compacted_sole_replica_with_a_gap_does_not_replace_its_backup(start, tmp_path):
+    cluster = fill(start(), BACKED_UP | {"cleanup.policy": "compact"}, LARGE)
+    producer = transactional_producer(cluster, "writer")
+    producer.begin_transaction()
+    producer.produce("t", b"open", b"key")
+    assert producer.flush(30) == 0
+    wait_restore_point(cluster)
+    cluster.stop()
+    second_segment(cluster).unlink()
+    cluster.start()
+    eventually(lambda: "OFFLINE" in cluster.tool("cluster", "status", code=None), 30)
+    cluster.stop()
+    shutil.move(cluster.servers[0].partition_directory("t"), tmp_path / "saved")
+    cluster.start()
+    assert offset(cluster, "t", EARLIEST_LOCAL) == 0 and cluster.values("t") == {0: LARGE}
+    assert logged(cluster.servers[0], "may have lost their markers", "[40]")
+
+
+def test_a_crash_after_a_download_does_not_replay_the_evicted_segments(start):
+    cluster, values = start(extra={"replica.high.watermark.checkpoint.interval.ms": 60_000}), numbered(3)
+    cluster.create("t", [[1]], TIERED)
+    for value in values:
+        cluster.write("t", {0: [value]})
+        wait_evicted(cluster, "t")
+    cluster.tool("topic", "disable-tiering", "t")
+    cluster.crash()
+    assert cluster.start().values("t") == {0: values}
+
+
+def test_a_topic_that_was_once_compacted_can_leave_tiering(start):
+    config = {"cleanup.policy": "compact", "max.compaction.lag.ms": "500", "segment.bytes": str(1 << 20)}
+    replaced = [LARGE[index] for index in (0, 9, 10, 19, 20, 29, 30)]
+    cluster = fill(start(), config, LARGE, key=lambda value: b"39." if value in replaced else value[:3])
+    kept = {0: [value for value in LARGE if value not in replaced]}
+    eventually(lambda: cluster.values("t") == kept, 40, what="compaction")
+    for setting in "cleanup.policy=delete", "remote.storage.enable=true", "local.retention.bytes=1500000":
+        cluster.tool("topic", "alter", "t", "--config", setting)
+    eventually(lambda: offset(cluster, "t", EARLIEST_LOCAL) > 1, 40, what="local retention")
+    assert "tiering is off" in cluster.tool("topic", "disable-tiering", "t") and cluster.values("t") == kept
+
+
+def test_a_topic_is_restored_past_a_corrupt_point_with_all_its_replicas(start, bucket):
+    cluster, before = fill(start(3, RETAINED), TIERED, [b"value"]), now_ms()
+    cluster.tool("topic", "delete", "t")
+    cluster.servers[2].stop()
+    wait_collection(cluster)
+    path, data = list(contents(bucket, "*/restore/*").items())[-1]
+    path.write_bytes(data[:-9])
+    cluster.tool("topic", "restore", "t", "--at", before)
+    assert cluster.values("t") == {0: [b"value"]} and len(cluster.topics()["t"][0].replicas) == 3
+
+
+def test_a_cluster_restore_warns_of_expired_records_and_can_keep_them(start, bucket, tmp_path):
+    fill(start(), TIERED | {"retention.ms": "12000"}, [b"value"]).crash()
+    restored, command = start(at=tmp_path / "new"), ("cluster", "restore", "--from", f"file://{bucket}")
+    eventually(lambda: "--keep-expired" in restored.tool(*command, "--dry-run"), 30, every=1)
+    assert "retention.ms is set to -1 on t" in restored.tool(*command, "--keep-expired")
+    wait_restore_point(restored)
+    assert restored.values("t") == {0: [b"value"]}
+
+
+def test_a_recovery_needs_the_bucket_and_takes_the_newer_retention(start, bucket, tmp_path):
+    cluster = fill(start(3), TIERED | {"retention.ms": "1000"}, [])
+    cluster.create("local", [[1, 2, 3]])
+    cluster.wait_in_sync()
+    survivor = cluster.servers[2]
+    survivor.stop()
+    cluster.tool("topic", "alter", "t", "--config", "retention.ms=-1")
+    for topic in "t", "local":
+        cluster.write(topic, {0: [b"value"]})
+    cluster.tool("topic", "alter", "local", "--config", "cleanup.policy=compact")
+    wait_restore_point(cluster)
+    cluster.crash()
+    bucket.rename(tmp_path / "unmounted")
+    bucket.mkdir()
+    assert recover(survivor).returncode == 1
+    (tmp_path / "unmounted").rename(bucket)
+    assert "past the end of local" in recover(survivor).stdout
+    survivor.start(40)
+    assert "cleanup.policy=compact" in cluster.tool("topic", "describe", "local")
+    wait_restore_point(cluster)
+    assert cluster.values("t") == {0: [b"value"]}
+
+
+def test_a_recovered_drill_does_not_take_over_production(start, bucket, tmp_path):
+    fill(start(), TIERED, [b"value"])
+    drill = start(at=tmp_path / "drill")
+    drill.tool("cluster", "restore", "--from", f"file://{bucket}")
+    wait_restore_point(drill)
+    drill.crash()
+    assert recover(drill.servers[0]).returncode == 0
+    assert "may still run" in drill.start().tool("cluster", "restore", "--original-is-gone", "--force", code=1)
+
+
+def test_neither_a_returning_original_nor_a_reset_deletes_restored_records(start, bucket, tmp_path):
+    lease = {"remote.storage.restore.lease.ms": 4000}
+    original = fill(start(1, lease), TIERED, [b"value"])
+    original.crash()
+    restored = start(1, lease | RETAINED, at=tmp_path / "new")
+    restored.tool("cluster", "restore", "--from", f"file://{bucket}")
+    restored.tool("cluster", "restore", "--original-is-gone", "--force")
+    restored.write("t", {0: [b"new"]})
+    wait_collection(restored)
+    restored.stop()
+    time.sleep(4)
+    original.start().tool("topic", "delete", "t")
+    eventually(lambda: "taken this one for gone" in original.tool("cluster", "status", code=None), 30)
+    shutil.rmtree(tmp_path / "new")
+    (tmp_path / "new").mkdir()
+    assert "Then add --force" in restored.start().tool("cluster", "reset-bucket", "--yes", code=1)
+    assert holds(bucket, b"value")
