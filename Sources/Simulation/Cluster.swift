@@ -26,7 +26,7 @@ package final class Cluster {
     /// Nil in runs without topics of the ledger.
     var topics: TopicWorkload?
     /// The command that is running.
-    var commandSession: CommandSession?
+    var commandTransport: SimulatedTransport?
     /// What new Kafka clients log in as. Nil: the listener has no SASL.
     var kafkaUser: SimulatedUser?
     /// The newest history id that any broker has had.
@@ -40,6 +40,8 @@ package final class Cluster {
     var schemas: SchemaWorkload?
     /// Empty outside the liveness mode.
     var stickySessions: [StickySession] = []
+    var mayPreallocate: Bool = false
+    var pendingCrash: CrashBetweenWrites?
     /// Who changes the voters, if anybody does.
     var quorumOperator: QuorumOperator?
     /// Called with each stroke of fate that is due.
@@ -132,7 +134,7 @@ package final class Cluster {
         case .turn(let broker, let life, let loop):
             let node = node(broker)
             let version = node.topologyVersion
-            node.takeTurn(life: life, loop: loop)
+            step(broker) { node.takeTurn(life: life, loop: loop) }
             access?.checker.observe(node)
             if node.topologyVersion != version, let offset = node.topology?.image.lastOffset, offset > newestMetadata {
                 (newestMetadata, history) = (offset, node.topology?.image.history?.id)
@@ -144,7 +146,7 @@ package final class Cluster {
                 for occasion in occasions.look(at: node, probe) { onOccasion?(occasion) }
             }
         case .synced(let broker, let life, let sync): node(broker).syncDone(life: life, sync: sync)
-        case .worked(let broker, let life, let work): node(broker).step(life: life, work: work)
+        case .worked(let broker, let life, let work): step(broker) { node(broker).step(life: life, work: work) }
         case .network(let what): network.handle(what)
         case .client(let number) where number >= KafkaClient.firstHost:
             kafkaClients[number - KafkaClient.firstHost].clockRang()
@@ -156,10 +158,19 @@ package final class Cluster {
             for node in nodes { node.probe?.checkInvariants() }
             partitionChecker.look(at: nodes, world: world)
             topics?.checkInSyncReplicas()
+            for node in nodes where !mayPreallocate { world.check("broker \(node.number)") { () throws(Violation) in try ReservationBound.check(node.disks) } }
             features.look(at: self)
             onInspect?()
             inspect(everyMs: inspectEveryMs)
         }
+    }
+
+    private func step(_ broker: Int, _ body: () -> Void) {
+        guard let pending = pendingCrash, pending.node.number == broker else { return body() }
+        guard pending.interrupts(body) else { return }
+        pendingCrash = nil
+        world.overlaps.mark(.fault(FaultOptions.Kind.crashBetweenWrites.rawValue), at: world.now)
+        onFault?(pending.crash)
     }
 
     private func deliverNotices() {
@@ -169,8 +180,8 @@ package final class Cluster {
             for (host, notice) in notices {
                 if host == QuorumOperator.host {
                     quorumOperator?.take(notice)
-                } else if host == CommandSession.host {
-                    commandSession?.take(notice)
+                } else if host == SimulatedTransport.host {
+                    commandTransport?.take(notice)
                 } else if host >= .client(KafkaClient.firstHost) {
                     kafkaClients[host.number - HostID.client(KafkaClient.firstHost).number].take(notice)
                 } else if host >= .client(StickySession.firstHost) {
@@ -268,7 +279,7 @@ package final class Cluster {
         return leader?.value == Int32(host.number)
     }
 
-    func mayReachFormerLeader(of place: PartitionLedger.Place, at server: HostID) -> Bool {
+    func mayReachFormerLeader(of place: TopicIDPartition, at server: HostID) -> Bool {
         guard let state = newestImage?.partition(place.topic, place.partition) else { return false }
         if !kafka.options.isBalanced { return state.leader != node(server.number).id }
         return nodes.contains { $0.id != state.leader && $0.topology?.topic(id: place.topic)?.partition(place.partition)?.isLed == true }

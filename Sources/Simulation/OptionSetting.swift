@@ -84,6 +84,9 @@ package struct OptionSetting {
         all["restore"] = setter(\.tiering.restore, parse: TieringOptions.Restore.init)
         all["pointRetentionMs"] = number(\.store.pointRetentionMs, min: 0)
         all["restoresEarlierPoint"] = plain(\.tiering.restoresEarlierPoint)
+        all["endsDrill"] = plain(\.tiering.endsDrill)
+        all["losesObject"] = plain(\.tiering.losesObject)
+        all["coldFetchBytes"] = number(\.tiering.coldFetchBytes)
         all["movesOriginal"] = plain(\.tiering.movesOriginal)
         all["restoredBrokers"] = number(\.tiering.restoredBrokers, min: 1)
         return all
@@ -185,6 +188,8 @@ package struct OptionSetting {
         }
         all["shareOperations"] = list(\.workload.shares.operations)
         all["shareOperatorPauseMs"] = number(\.workload.shares.operatorPauseMs, min: 1)
+        all["limitsShareMemory"] = plain(\.workload.shares.limitsMemory)
+        all["deletesQueues"] = plain(\.workload.shares.deletesTopics)
         all["lockMs"] = number(\.workload.shares.lockMs, min: 1000)
         return all
     }

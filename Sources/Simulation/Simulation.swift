@@ -55,7 +55,9 @@ package final class Simulation {
         world.trace.print = print
         cluster = Cluster(world: world, network: self.options.network, workload: self.options.workload)
         plan = FaultPlan(self.options.faults, on: cluster)
-        commands = CommandRunner(options.workload.topics, cluster: cluster)
+        commands = CommandRunner(options, cluster: cluster)
+        // A majority of wrong clocks can expire a znode at any time. One wrong clock is corrected, within a round trip.
+        cluster.workload.history.ttlToleranceMs = options.faults.kinds.contains(.skewClock) ? .max : options.liveness.isEnabled ? 50 : 1
         SimulatedBroker.build(cluster, self.options)
     }
 
@@ -68,7 +70,9 @@ package final class Simulation {
         backup?.runIncidents()
         comeToOrder()
         finish()
+        if world.failure == nil { commands.finishMirror() }
         if world.failure == nil { backup?.end() }
+        if world.failure == nil, backup == nil { cluster.shares?.deleteTopics() }
         var tiering = cluster.topics?.coverage ?? TieringCoverage()
         if let backup { tiering.add(backup.coverage) }
         return Result(
@@ -190,6 +194,11 @@ package final class Simulation {
         else { return }
         client.clearMortals()
         demand("every request gets a response", withinMs: 15_000) { client.isAnswered }
+        if workload.ttlNodes > 0, options.faults.kinds.contains(.skewClock) {
+            // A clock that ran ahead may have set their times. A sole voter doubts the jump for a while.
+            cluster.setClocks(skewMs: cluster.pastSkewsMs.upperBound)
+            cluster.run(forMs: SimulatedBroker.clockJumpHoldMs + 2000)
+        }
         cluster.run(forMs: workload.ttlMs + 2 * workload.sweepMs + 1000)
         demand("every request gets a response", withinMs: 15_000) { client.isAnswered }
         client.auditMortals()
@@ -203,6 +212,7 @@ package final class Simulation {
             cluster.clients.allSatisfy(\.isAnswered) && cluster.kafkaClients.allSatisfy(\.isAnswered)
         }
         outliveMortals()
+        cluster.workload.lastReads = [:]
         for client in cluster.clients where client.isConnected {
             client.audit(everything: client.number == 1)
         }
@@ -223,7 +233,8 @@ package final class Simulation {
     private func demand(_ rule: String, withinMs: Int64, _ isMet: () -> Bool) {
         guard world.failure == nil else { return }
         if !cluster.run(forMs: withinMs, isDone: isMet), world.failure == nil {
-            world.fail(rule, "not within \(withinMs) ms: \(cluster.standing)")
+            let state = [cluster.standing] + cluster.kafkaClients.compactMap(\.pendingRequest)
+            world.fail(rule, "not within \(withinMs) ms: \(state.joined(separator: "; "))")
         }
     }
 }

@@ -8,7 +8,9 @@ extension SimulationOptions {
         if isSick {
             applyLivenessLimits()
             // The other workloads' models allow for no jump of 30 days.
-            if liveness.sickness.affectsClock { return }
+            if liveness.sickness.affectsClock {
+                return (isSecured, workload.ttlNodes) = (chance.once(in: 2), 2)
+            }
         } else {
             drawClusterFeatures(from: &chance)
         }

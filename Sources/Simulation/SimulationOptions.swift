@@ -38,6 +38,7 @@ package struct SimulationOptions: Sendable {
     package var isSecured: Bool = false
     package var liveness = LivenessOptions()
     package var usesSchemas = false
+    var clusterID: String = SimulatedBroker.clusterID
     var store: StoreOptions = StoreOptions()
     var tiering: TieringOptions = TieringOptions()
     /// Further broker properties.
@@ -89,8 +90,6 @@ package struct SimulationOptions: Sendable {
         fitOperatorFaults()
         fitSeparateControllers()
         fitTopics()
-        // A leader tells by its own clock how long a node lives.
-        if faults.kinds.contains(.skewClock) { workload.ttlNodes = 0 }
         // What their readers were shown must be there, and a corrupt record is not repaired at once.
         if workload.kafka.transactors > 0 { faults.kinds.removeAll { $0 == .rotRecords || $0 == .badSector } }
         workload.kafka.mayRot = faults.kinds.contains { $0 == .rotRecords || $0 == .badSector }

@@ -94,37 +94,4 @@ struct KafkaCheckerTests {
         #expect(saw(&views, [a], partitions: 2, 2, 3) != nil)
         #expect(views.made(a, "other") != nil)
     }
-
-    // MARK: - Records
-
-    private let place = PartitionLedger.Place(topic: TopicID(high: 1, low: 1), partition: 0)
-
-    private func ledger() -> PartitionLedger {
-        var ledger = PartitionLedger()
-        for value in 1...9 as ClosedRange<Int64> { ledger.asked(value, place) }
-        #expect(ledger.acknowledged([1, 2], at: 0, place) == nil)
-        return ledger
-    }
-
-    @Test func `records that were acknowledged are read, and others between them`() {
-        var ledger = ledger()
-        #expect(ledger.acknowledged([5], at: 3, place) == nil)
-        #expect(ledger.read([(1, 2), (2, 4), (3, 5)], from: 1, place) == nil)
-        #expect(ledger.end(of: place) == 4)
-        #expect(ledger.checkEnd(4, known: 4, place) == nil)
-    }
-
-    @Test func `records are not lost, changed, doubled, or made up`() {
-        #expect(ledger().checkEnd(1, known: 2, place) != nil)
-        var one = ledger()
-        #expect(one.read([(0, 1), (1, 3)], from: 0, place) != nil)
-        one = ledger()
-        #expect(one.read([(0, 1), (1, 2), (2, 1)], from: 0, place) != nil)
-        one = ledger()
-        #expect(one.read([(2, 77)], from: 2, place) != nil)
-        one = ledger()
-        #expect(one.acknowledged([4], at: 1, place) != nil)
-        one = ledger()
-        #expect(one.read([(3, 4)], from: 2, place) != nil, "an offset is left out")
-    }
 }

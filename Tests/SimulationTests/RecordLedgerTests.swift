@@ -1,84 +1,61 @@
+import Messages
+import Records
 import Testing
-import Vocabulary
 
 @testable import Simulation
 
-/// The ledger accepts what compaction, retention and the operator may do, and nothing else.
 struct RecordLedgerTests {
-    private let world = World(seed: 1, brokers: 1)
-    private let log: RecordLedger
-    private let transaction = ModelTransaction()
-    private var records: [KeyedRecord] = []
+    private let log = RecordLedger(
+        TopicSpec("t"), partition: 0, hasClockSkew: false, world: World(seed: 1, brokers: 1))
 
-    /// Key 1 is overwritten at offset 1, and again by a transaction at 4. Key 2 is written at 2 and deleted at 3.
+    /// Records 0 to 8 were sent, and the first two acknowledged.
     init() throws {
-        var spec = TopicSpec("t", .compactDelete)
-        spec.retentionMs = 4000
-        log = RecordLedger(spec, partition: 0, hasClockSkew: false, world: world)
-        for (id, key) in [1, 1, 2, 2, 1].enumerated() {
-            records.append(
-                KeyedRecord(id: id, key: key, valueChecksum: id == 3 ? nil : 7, timestamp: world.wallClockMs))
-            log.add([records[id]], in: id == 4 ? transaction : nil)
-            try log.acknowledge(records[id], at: Int64(id))
+        for id in 0..<9 { log.add([Self.batch(id, at: 0).record], in: nil) }
+        for id in 0..<2 { try acknowledge(id, at: Int64(id)) }
+    }
+
+    private static func batch(_ id: Int, at offset: Int64) -> (record: KeyedRecord, bytes: [UInt8]) {
+        var builder = BatchBuilder()
+        let record = builder.append(id: id, key: id, value: [1], timestamp: 0, schedule: nil)
+        return (record, withUnsafeBytes(of: offset.bigEndian, Array.init) + builder.finish().dropFirst(8))
+    }
+
+    private func acknowledge(_ id: Int, at offset: Int64) throws {
+        try log.acknowledge(log.entries[id].record, at: offset)
+    }
+
+    /// - Parameter ids: by offset.
+    private func fetched(_ ids: [Int64: Int]) throws -> FetchedRange {
+        var (range, data) = (FetchedRange(from: 0), FetchResponse.PartitionData())
+        data.records = ids.sorted { $0.key < $1.key }.flatMap { Self.batch($1, at: $0).bytes }
+        try range.add(data, mayHaveGaps: true, scratch: CodecScratch())
+        return range
+    }
+
+    @Test func `records without a response may lie between acknowledged ones`() throws {
+        try acknowledge(5, at: 3)
+        try log.check(fetched([0: 0, 1: 1, 2: 4, 3: 5]), readsCommitted: true)
+        try log.check(end: 4, known: log.end)
+        #expect(log.end == 4 && log[2]?.record.id == 4)
+    }
+
+    @Test(
+        arguments: [[0: 0, 1: 3], [0: 0, 1: 1, 2: 0], [0: 0, 1: 1, 2: 77], [0: 0, 2: 4]] as [[Int64: Int]])
+    func `a changed, repeated, unknown or missing record is a violation`(ids: [Int64: Int]) {
+        #expect(throws: Violation.self) { try log.check(fetched(ids), readsCommitted: true) }
+    }
+
+    @Test func `a shortened log and a reused offset are violations`() {
+        #expect(throws: Violation.self) { try log.check(end: 1, known: log.end) }
+        #expect(throws: Violation.self) { try log.check(logStart: 1) }
+        #expect(throws: Violation.self) { try acknowledge(4, at: 1) }
+    }
+
+    @Test func `a promoted copy must have what was acknowledged before the promotion`() throws {
+        let (copy, nowMs) = (try fetched([0: 0]), log.world.wallClockMs)
+        try PromotedCopy(copy, of: log, momentMs: nowMs).check(mayLackTombstones: false)
+        #expect(throws: Violation.self) {
+            try PromotedCopy(copy, of: log, momentMs: nowMs + 1).check(mayLackTombstones: false)
         }
-    }
-
-    private func pass(ms: Int64) { _ = world.next(before: world.now.adding(milliseconds: ms)) }
-
-    private func brokenRule(_ offsets: [Int64], filtered: [Int64] = [], start: Int64 = 0) -> String? {
-        var replica = ReplicaContents(logEnd: 6)
-        replica.logStart = start
-        replica.records = offsets.map { ($0, records[Int($0)]) }
-        replica.committed = Set(offsets).subtracting(filtered)
-        do { try CompactionRules(log: log).check(replica) } catch { return error.rule }
-        return nil
-    }
-
-    @Test func `only a committed record replaces an earlier one`() {
-        #expect(brokenRule([1, 3]) == nil)
-        #expect(brokenRule([0, 3]) == "the latest record of a key stays")
-        transaction.requestCommit()
-        #expect(brokenRule([3, 4]) == nil)
-    }
-
-    @Test func `a tombstone goes only after its retention time and its values`() {
-        #expect(brokenRule([1]) == "the latest record of a key stays")
-        pass(ms: 1000)
-        #expect(brokenRule([1]) == nil)
-        #expect(brokenRule([1, 2]) == "deleted keys stay deleted")
-    }
-
-    @Test func `replicas agree on the outcome of a transaction`() {
-        pass(ms: 1000)
-        #expect(brokenRule([1, 4]) == "a transaction has one outcome")
-        transaction.requestCommit()
-        #expect(brokenRule([1, 4]) == nil)
-        #expect(brokenRule([1, 4], filtered: [4]) == "a transaction has one outcome")
-    }
-
-    @Test func `the log start moves by DeleteRecords, and not back`() {
-        #expect(brokenRule([3], start: 2) == "the latest record of a key stays")
-        log.loss.willTrim(before: 2, atMs: world.wallClockMs)
-        #expect(brokenRule([3], start: 2) == nil)
-        #expect(brokenRule([1, 3]) == nil)
-        log.loss.didTrim(before: 2)
-        #expect(brokenRule([1, 3]) == "deleted records stay deleted")
-    }
-
-    @Test func `a consumer may miss only what retention or the operator has given up`() throws {
-        #expect(throws: Violation.self) { try log.check(logStart: 2) }
-        log.loss.givenUpEnd = 2
-        try log.check(logStart: 2)
-        #expect(throws: Violation.self) { try log.check(logStart: 4) }
-        pass(ms: 4000)
-        try log.check(logStart: 4)
-    }
-
-    @Test func `a retried batch keeps its offset, unless its topic was re-created`() throws {
-        #expect(throws: Violation.self) { try log.place(records[1], at: 6) }
-        log.beginUncertainty()
-        log.endUncertainty(keepingBefore: 0)
-        try log.place(records[1], at: 0)
-        #expect(log.end == 1)
     }
 }

@@ -12,7 +12,7 @@ package enum Activity: Hashable, Sendable, CustomStringConvertible {
         features + FaultOptions.names.map { .fault($0) }
         + StoreOptions.Fault.allCases.map { .fault("store.\($0)") }
         + Sickness.allCases.map { .fault("sick.\($0)") } + OperatorAction.allCases.map { .action($0) }
-        + [TieringEvent.uncleanElection, .disaster, .drill, .trial].map { .phase($0) }
+        + [TieringEvent.uncleanElection, .disaster, .drill, .trial, .clone].map { .phase($0) }
 
     package var description: String {
         switch self {

@@ -1,6 +1,7 @@
 import HashTreeCollections
 import Metadata
 import Partitions
+import SimulatedDisk
 import Vocabulary
 
 /// What the workloads have in common.
@@ -24,6 +25,16 @@ extension Cluster {
         let client = addKafkaClient(port: SimulatedBroker.kafkaPort)
         client.driver = driver
         return client
+    }
+
+    func setClocks(skewMs: Int64) { for node in nodes { node.clockSkewMs = skewMs } }
+
+    /// Kills and starts every broker, which empties the caches.
+    func restartAll() {
+        for node in nodes {
+            node.crash(.process)
+            node.start()
+        }
     }
 
     /// Runs until `obstacle` returns nil, and fails the run if that takes too long.

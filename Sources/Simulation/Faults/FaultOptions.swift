@@ -17,6 +17,8 @@ package struct FaultOptions: Sendable {
         case freezeDisk
         /// A segment cannot be read, on the broker that `rotRecords` would choose.
         case badSector
+        /// A kill or a power loss between two calls to a disk.
+        case crashBetweenWrites
         // Aimed: within milliseconds of something that others then rest on.
         /// A candidate is cut off as it stands, so that another stands in the same term.
         case splitVote

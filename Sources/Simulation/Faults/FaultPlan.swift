@@ -92,6 +92,12 @@ package final class FaultPlan {
         case .power: return .losePower(broker: broker, ms: duration())
         // It ends everything else that is under way: seldom, then.
         case .blackout: return world.faults.once(in: 4) ? .blackout : nil
+        case .crashBetweenWrites:
+            cluster.pendingCrash = CrashBetweenWrites(
+                node: cluster.node(broker), disk: cluster.node(broker).disks.randomElement(using: &world.faults)!,
+                callCount: Int.random(in: 1...world.faults.pick(3, 12), using: &world.faults),
+                crash: world.faults.pick(Fault.kill, Fault.losePower)(broker, duration()))
+            return nil
         case .stop: return .stop(broker: broker, ms: duration())
         case .pause: return .pause(broker: broker, ms: duration())
         case .isolate: return .isolate(broker: broker, ms: duration())
@@ -159,6 +165,7 @@ package final class FaultPlan {
     package func heal() {
         isOver = true
         cluster.onOccasion = nil
+        cluster.pendingCrash = nil
         cluster.kafka.onProduce = nil
         world.note(.world, "HEALING")
         cluster.network.unblockAll()

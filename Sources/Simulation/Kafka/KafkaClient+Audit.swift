@@ -1,4 +1,5 @@
 import Messages
+import Metadata
 import Vocabulary
 
 /// What a Kafka client reads at the end: everything, of every broker.
@@ -10,7 +11,7 @@ extension KafkaClient {
         case partitions(HostID)
         case offsets
         case transactions(Int32, from: Int64)
-        case records(PartitionLedger.Place, from: Int64, at: HostID)
+        case records(TopicIDPartition, from: Int64, at: HostID)
     }
 
     /// All brokers run and are up to date, and nothing changes any more.
@@ -60,7 +61,7 @@ extension KafkaClient {
         audits = places
     }
 
-    private func read(to end: Int64?, _ place: PartitionLedger.Place, _ start: Int64, _ leader: HostID) {
+    private func read(to end: Int64?, _ place: TopicIDPartition, _ start: Int64, _ leader: HostID) {
         guard let end else {
             // It leads no more: who does is to be asked again.
             if workload.topics.isEmpty { audits = [.partitions(servers[0])] }
@@ -69,10 +70,7 @@ extension KafkaClient {
         if end > start {
             audits[0] = .records(place, from: end, at: leader)
         } else {
-            // `checkEnd` has seen to it that nothing is missing behind.
-            workload.hold(
-                Self.kept, client: number,
-                workload.ledger.checkEnd(end, known: workload.ledger.end(of: place), place))
+            check(place) { log throws(Violation) in try log.check(end: end, known: log.end) }
             audits.removeFirst()
         }
     }

@@ -1,4 +1,5 @@
 import Messages
+import Metadata
 import Records
 import Vocabulary
 
@@ -7,9 +8,9 @@ struct ProducerState {
     /// A batch that may be there or not.
     struct Batch {
         let name: String
-        let place: PartitionLedger.Place
+        let place: TopicIDPartition
         let sequence: Int32
-        let values: [Int64]
+        let records: [KeyedRecord]
         let bytes: [UInt8]
         var isUnderWay = false
     }
@@ -17,7 +18,7 @@ struct ProducerState {
     var id: Int64?
     var epoch: Int16 = -1
     /// The next batch's number, by partition.
-    var next: [PartitionLedger.Place: Int32] = [:]
+    var next: [TopicIDPartition: Int32] = [:]
     /// All of one partition, in their order.
     var unacknowledged: [Batch] = []
     /// To whom those are sent that are under way.
@@ -25,7 +26,7 @@ struct ProducerState {
     /// One was refused, or it wants to do something else: nothing more is sent until all are answered.
     fileprivate var isDraining = false
     /// Their topics went away while a batch was on its way there.
-    var abandoned: Set<PartitionLedger.Place> = []
+    var abandoned: Set<TopicIDPartition> = []
 
     /// As Kafka's clients.
     private static let underWayMax = 5
@@ -71,13 +72,12 @@ extension KafkaClient {
             guard let any = anyPartition(), !producer.abandoned.contains(any.place) else { return }
             target = any
         }
-        let values = takeValues(for: target.place)
         let sequence = producer.next[target.place] ?? 0
-        producer.next[target.place] = sequence + Int32(values.count)
-        let bytes = batch(values) { builder in
+        let (records, bytes) = newBatch(for: target.place) { builder in
             (builder.producerID, builder.producerEpoch, builder.baseSequence) = (producer.id!, producer.epoch, sequence)
         }
-        let batch = ProducerState.Batch(name: target.name, place: target.place, sequence: sequence, values: values, bytes: bytes)
+        producer.next[target.place] = sequence + Int32(records.count)
+        let batch = ProducerState.Batch(name: target.name, place: target.place, sequence: sequence, records: records, bytes: bytes)
         producer.unacknowledged.append(batch)
         send(batch, to: target)
     }
@@ -125,7 +125,7 @@ extension KafkaClient {
         let code = ErrorCode(rawValue: answer.errorCode) ?? .unknownServerError
         producer.answered(batch.sequence, code)
         switch code {
-        case .none: acknowledged(batch.values, at: answer.baseOffset, batch.place)
+        case .none: acknowledged(batch.records, at: answer.baseOffset, batch.place)
         case .outOfOrderSequenceNumber, .duplicateSequenceNumber, .unknownProducerId, .invalidProducerEpoch:
             workload.hold(
                 Self.kept, client: number,
@@ -135,7 +135,7 @@ extension KafkaClient {
     }
 
     /// Nobody will ever know what became of its batches, and so no others may have their numbers.
-    private func abandon(_ place: PartitionLedger.Place) {
+    private func abandon(_ place: TopicIDPartition) {
         producer.unacknowledged = []
         producer.abandoned.insert(place)
     }

@@ -1,4 +1,5 @@
 import Messages
+import Metadata
 import Records
 import Vocabulary
 
@@ -9,7 +10,7 @@ extension KafkaClient {
 
     struct Target {
         let name: String
-        let place: PartitionLedger.Place
+        let place: TopicIDPartition
         let leader: HostID
     }
 
@@ -38,23 +39,31 @@ extension KafkaClient {
     func produce() {
         if options.isIdempotent { return produceIdempotently() }
         guard let target = anyPartition() else { return }
-        let values = takeValues(for: target.place)
-        send(batch(values), to: target) { answer in
+        let (records, bytes) = newBatch(for: target.place)
+        send(bytes, to: target) { answer in
             guard answer.errorCode == 0 else { return self.refused(answer.errorCode, target.place) }
-            self.acknowledged(values, at: answer.baseOffset, target.place)
+            self.acknowledged(records, at: answer.baseOffset, target.place)
         }
     }
 
-    func takeValues(for place: PartitionLedger.Place) -> [Int64] {
-        let values = (0..<Int.random(in: 1...5, using: &world.workload)).map { _ in workload.takeValue() }
-        for value in values { workload.ledger.asked(value, place) }
-        return values
+    /// Enters a batch into the partition's ledger. Its records have no key, and carry their ids in their values.
+    func newBatch(
+        for place: TopicIDPartition, countMax: Int = 5, in transaction: ModelTransaction? = nil, _ number: (inout BatchBuilder) -> Void = { _ in }
+    ) -> (records: [KeyedRecord], bytes: [UInt8]) {
+        let log = workload.ledger(of: place)
+        let made = batch((0..<world.random(1...countMax)).map { log.entries.count + $0 }, number)
+        log.add(made.records, in: transaction)
+        return made
     }
 
-    func acknowledged(_ values: [Int64], at offset: Int64, _ place: PartitionLedger.Place) {
-        workload.count(\.produced, values.count)
+    func acknowledged(_ records: [KeyedRecord], at offset: Int64, _ place: TopicIDPartition) {
+        workload.count(\.produced, records.count)
         producedAt = world.now
-        workload.hold(Self.kept, client: number, workload.ledger.acknowledged(values, at: offset, place))
+        check(place) { log throws(Violation) in try log.acknowledge(records[0], at: offset) }
+    }
+
+    func check(_ place: TopicIDPartition, _ body: (RecordLedger) throws(Violation) -> Void) {
+        world.check("Kafka client \(number), \(place)") { () throws(Violation) in try body(workload.ledger(of: place)) }
     }
 
     func send(
@@ -72,22 +81,22 @@ extension KafkaClient {
     }
 
     /// Some large ones, so that batches cross pages and pieces.
-    func batch(_ values: [Int64], _ number: (inout BatchBuilder) -> Void = { _ in }) -> [UInt8] {
+    func batch(_ ids: [Int], _ number: (inout BatchBuilder) -> Void = { _ in }) -> (records: [KeyedRecord], bytes: [UInt8]) {
         var builder = BatchBuilder()
         number(&builder)
         // Two hours ago: no broker's clock may find it lies in the future.
         let now = 1_767_225_600_000 + world.now.nanoseconds / 1_000_000 - 7_200_000
         let padding = world.workload.once(in: 6) ? Int.random(in: 0...3000, using: &world.workload) : 0
-        for value in values {
-            builder.append(
-                timestamp: now, key: nil,
-                value: ZnodeClient.bytes(of: value) + [UInt8](repeating: 7, count: padding))
+        let records = ids.map { id in
+            let value = ZnodeClient.bytes(of: Int64(id)) + [UInt8](repeating: 7, count: padding)
+            builder.append(timestamp: now, key: nil, value: value)
+            return KeyedRecord(id: id, key: -1, valueChecksum: value.withUnsafeBytes { crc32c($0) }, timestamp: now)
         }
-        return builder.finish()
+        return (records, builder.finish())
     }
 
     /// It knows less than it thought.
-    func refused(_ code: Int16, _ place: PartitionLedger.Place) {
+    func refused(_ code: Int16, _ place: TopicIDPartition) {
         world.note(
             self.place, "refused",
             text: "\(ErrorCode(rawValue: code).map { "\($0)" } ?? "\(code)") for \(place)")
@@ -100,14 +109,14 @@ extension KafkaClient {
 
     func fetchSomething() {
         guard let target = anyPartition() else { return }
-        let end = workload.ledger.end(of: target.place)
+        let end = workload.ledger(of: target.place).end
         let start = world.workload.once(in: 3) ? end : Int64.random(in: 0...end, using: &world.workload)
         fetch(target.place, from: start, at: target.leader) { _ in }
     }
 
     /// - Parameter then: is given where to read on; nil when the broker gave nothing.
     func fetch(
-        _ place: PartitionLedger.Place, from start: Int64, at leader: HostID,
+        _ place: TopicIDPartition, from start: Int64, at leader: HostID,
         _ then: @escaping (Int64?) -> Void
     ) {
         var partition = FetchRequest.FetchPartition()
@@ -122,7 +131,7 @@ extension KafkaClient {
         request.maxWaitMs = Int32.random(in: 0...300, using: &world.workload)
         request.minBytes = 1
         request.topics = [topic]
-        let known = workload.ledger.end(of: place)
+        let known = workload.ledger(of: place).end
         // This client sends no leader epoch (KIP-320), so a former leader answers from its own log.
         let mayBeStale = workload.mayReachFormerLeader?(place, leader) ?? false
         ask(request, version: 13, at: leader) { reply in
@@ -137,58 +146,21 @@ extension KafkaClient {
                 return then(nil)
             }
             // A new leader knows how far the log is committed once its followers have told it.
-            if self.options.replicas == 1 {
-                self.workload.hold(
-                    Self.kept, client: self.number,
-                    self.workload.ledger.checkEnd(answer.highWatermark, known: known, place))
-            }
-            then(self.took(answer.records ?? [], from: start, place))
+            if self.options.replicas == 1 { self.check(place) { log throws(Violation) in try log.check(end: answer.highWatermark, known: known) } }
+            then(self.took(answer, from: start, place, readsCommitted: false))
         }
     }
 
-    /// - Returns: behind the last record.
-    private func took(_ bytes: [UInt8], from start: Int64, _ place: PartitionLedger.Place) -> Int64? {
-        do throws(RecordError) {
-            let records = try FetchedRecords.read(bytes).filter { $0.offset >= start }
-            // The checksum does not cover a batch's offset.
-            if options.mayRot, zip(records, start...).contains(where: { $0.offset != $1 }) { return nil }
-            workload.count(\.fetched, records.count)
-            workload.hold(
-                Self.kept, client: number,
-                workload.ledger.read(records, from: start, place))
-            return start + Int64(records.count)
-        } catch {
+    /// - Returns: the next position, or nil if the records are corrupt.
+    func took(_ data: FetchResponse.PartitionData, from start: Int64, _ place: TopicIDPartition, readsCommitted: Bool) -> Int64? {
+        var fetched = FetchedRange(from: start)
+        do { try fetched.add(data, mayHaveGaps: false, scratch: workload.scratch) } catch {
             // It asks again, as a real one does.
-            if !options.mayRot {
-                world.fail("responses follow the protocol", "Kafka client \(number) got records that cannot be decoded: \(error)")
-            }
+            if !options.mayRot { workload.hold(error.rule, client: number, "\(place): \(error.details)") }
             return nil
         }
-    }
-}
-
-/// Batches as a fetch brings them.
-enum FetchedRecords {
-    /// Offsets and values; of a last batch that is cut off, nothing.
-    static func read(_ bytes: [UInt8]) throws(RecordError) -> [(offset: Int64, value: Int64)] {
-        var found: [(offset: Int64, value: Int64)] = []
-        let span = bytes.span.bytes
-        var at = 0
-        while bytes.count - at >= BatchHeader.byteCount {
-            let header = try BatchHeader(span, at: at)
-            guard bytes.count - at >= header.sizeInBytes else { break }
-            let isSound = bytes[at..<at + header.sizeInBytes].withUnsafeBytes { batchChecksumHolds($0, header: header) }
-            guard isSound else { throw .badRecord(at: at) }
-            let payload = try decompressedPayload(
-                of: span.extracting(at..<at + header.sizeInBytes), header: header, limit: 1 << 20)
-            try forEachRecord(in: payload.span.bytes, count: header.recordCount) {
-                record throws(RecordError) in
-                guard let value = record.value, value.count >= 8 else { throw .badRecord(at: at) }
-                let number = payload[value.prefix(8)].reduce(Int64(0)) { $0 << 8 | Int64($1) }
-                found.append((header.offset(of: record), number))
-            }
-            at += header.sizeInBytes
-        }
-        return found
+        workload.count(\.fetched, fetched.records.count)
+        check(place) { log throws(Violation) in try log.check(fetched, readsCommitted: readsCommitted) }
+        return fetched.end
     }
 }

@@ -1,4 +1,5 @@
 import Messages
+import Metadata
 import Records
 import Vocabulary
 
@@ -15,6 +16,7 @@ struct TransactorState {
 
     struct Batch {
         let partition: Int32
+        let first: KeyedRecord
         let bytes: [UInt8]
     }
 
@@ -27,11 +29,9 @@ struct TransactorState {
     /// Nil: the line's offset is to be asked for.
     var number: Int64?
     var step = Step.idle
-    var attempt = 0
+    var attempt = ModelTransaction()
     /// Another has the line.
     var restsUntil = Instant(nanoseconds: 0)
-    /// What it reads at the end, by partition and offset.
-    var found: [Int32: [Int64: Int64]] = [:]
     var next: [Int32: Int64] = [:]
 }
 
@@ -58,7 +58,7 @@ extension KafkaClient {
         guard let groupCoordinator = transactor!.groupCoordinator else { return findTransactionCoordinator(type: 0, Self.lines) { $0.groupCoordinator = $1 } }
         switch transactor!.step {
         case .idle:
-            if transactor!.number == nil { askForNumber(groupCoordinator) } else { beginTransaction() }
+            if transactor!.number == nil { askForNumber(groupCoordinator) } else { beginTransaction(topic) }
         case .writing(let batches): write(batches, topic)
         case .committingOffset: commitNumber(groupCoordinator)
         case .ending(let isCommit): end(isCommit, coordinator)
@@ -142,21 +142,18 @@ extension KafkaClient {
         }
     }
 
-    private func beginTransaction() {
+    private func beginTransaction(_ topic: KafkaWorkload.KnownTopic) {
         let partitions = (0..<Self.ledgerPartitions).shuffled(using: &world.workload).prefix(Int.random(in: 1...3, using: &world.workload))
-        var values: [Int64] = []
+        transactor!.attempt = workload.inputs.begin(transactor!.number!, of: transactor!.line)
         var batches: [TransactorState.Batch] = []
         for partition in partitions {
-            let own = (0..<Int.random(in: 1...3, using: &world.workload)).map { _ in workload.takeValue() }
-            values += own
-            let bytes = batch(own) { builder in
+            let (own, bytes) = newBatch(for: .init(topic: topic.id, partition: partition), countMax: 3, in: transactor!.attempt) { builder in
                 (builder.producerID, builder.producerEpoch) = transactor!.producer!
                 (builder.baseSequence, builder.isTransactional) = (transactor!.sequences[partition] ?? 0, true)
             }
             transactor!.sequences[partition, default: 0] += Int32(own.count)
-            batches.append(.init(partition: partition, bytes: bytes))
+            batches.append(.init(partition: partition, first: own[0], bytes: bytes))
         }
-        transactor!.attempt = workload.transactions.begin(transactor!.line, transactor!.number!, values: values)
         transactor!.step = .writing(batches)
     }
 
@@ -169,6 +166,11 @@ extension KafkaClient {
         let request = ProduceRequest(
             topic: Self.ledger, id: topic.id, batches: sent.map { ($0.partition, $0.bytes) }, transactionalID: transactionalID, timeoutMs: 2000)
         ask(request, version: 13, at: leader) { reply in
+            for result in reply.responses.first?.partitionResponses ?? [] where result.errorCode == 0 {
+                self.check(.init(topic: topic.id, partition: result.index)) { log throws(Violation) in
+                    for batch in sent where batch.partition == result.index { try log.acknowledge(batch.first, at: result.baseOffset) }
+                }
+            }
             let refused = reply.responses.first?.partitionResponses.first { $0.errorCode != 0 }
             if let refused { return self.refusedInTransaction(refused.errorCode) }
             self.transactor!.step = .writing(batches.filter { batch in !sent.contains { $0.partition == batch.partition } })
@@ -196,9 +198,10 @@ extension KafkaClient {
         (request.transactionalId, request.committed) = (transactionalID, isCommit)
         (request.producerId, request.producerEpoch) = transactor!.producer!
         let attempt = transactor!.attempt
+        if isCommit { attempt.requestCommit() }
         ask(request, version: 5, at: coordinator) { answer in
             if answer.errorCode != 0 { return self.refusedInTransaction(answer.errorCode) }
-            self.workload.hold(TransactionLedger.rule, client: self.number, self.workload.transactions.ended(attempt, isCommitted: isCommit))
+            self.world.check("EndTxn") { () throws(Violation) in try attempt.resolve(isCommitted: isCommit, by: "the response") }
             if isCommit { self.workload.count(\.transactions) }
             if (answer.producerId, answer.producerEpoch) != self.transactor!.producer! { self.transactor!.sequences = [:] }
             self.transactor!.producer = (answer.producerId, answer.producerEpoch)
@@ -211,17 +214,13 @@ extension KafkaClient {
 
     private func readCommitted(_ topic: KafkaWorkload.KnownTopic) {
         let partition = Int32.random(in: 0..<Self.ledgerPartitions, using: &world.workload)
-        let start = Int64.random(in: 0...Int64(3 * workload.transactions.committedCount / 2 + 1), using: &world.workload)
-        fetchCommitted(partition, from: start, topic) { records, _, _ in
-            for (offset, value) in records {
-                self.workload.hold(TransactionLedger.rule, client: self.number, self.workload.transactions.read(value, at: offset, of: partition))
-            }
-        }
+        let start = Int64.random(in: 0...Int64(3 * workload.transactionsCommitted / 2 + 1), using: &world.workload)
+        fetchCommitted(partition, from: start, topic) { _, _ in }
     }
 
-    /// - Parameter then: gets the records that count, where to read on, and whether that is the end, with no transaction open.
+    /// - Parameter then: gets where to read on, and whether that is the end, with no transaction open.
     private func fetchCommitted(
-        _ partition: Int32, from start: Int64, _ topic: KafkaWorkload.KnownTopic, _ then: @escaping ([(Int64, Int64)], Int64, Bool) -> Void
+        _ partition: Int32, from start: Int64, _ topic: KafkaWorkload.KnownTopic, _ then: @escaping (Int64, Bool) -> Void
     ) {
         guard let leader = topic.leaders[Int(partition)].map(way), isConnected(to: leader) else { return _ = lookAround() }
         var wanted = FetchRequest.FetchPartition()
@@ -234,14 +233,8 @@ extension KafkaClient {
             guard let answer = reply.responses.first?.partitions.first else { return }
             if answer.errorCode == ErrorCode.offsetOutOfRange.rawValue { return }
             if answer.errorCode != 0 { return self.refusedInTransaction(answer.errorCode) }
-            do throws(RecordError) {
-                let aborted = (answer.abortedTransactions ?? []).map { ($0.producerId, $0.firstOffset) }
-                let (records, end) = try CommittedRecords.read(answer.records ?? [], aborted: aborted)
-                let isEnd = end == nil && answer.lastStableOffset == answer.highWatermark && start >= answer.highWatermark
-                then(records.filter { $0.0 >= start }, end ?? start, isEnd)
-            } catch {
-                self.world.fail("responses follow the protocol", "Kafka client \(self.number) got records that cannot be decoded: \(error)")
-            }
+            guard let end = self.took(answer, from: start, .init(topic: topic.id, partition: partition), readsCommitted: true) else { return }
+            then(end, end == start && answer.lastStableOffset == answer.highWatermark && start >= answer.highWatermark)
         }
     }
 
@@ -259,44 +252,12 @@ extension KafkaClient {
     }
 
     func readOn(_ partition: Int32, from start: Int64, _ topic: KafkaWorkload.KnownTopic) {
-        fetchCommitted(partition, from: start, topic) { records, end, isEnd in
-            for (offset, value) in records { self.transactor!.found[partition, default: [:]][offset] = value }
+        fetchCommitted(partition, from: start, topic) { end, isEnd in
             if !isEnd { return self.audits[0] = .transactions(partition, from: end) }
+            self.check(.init(topic: topic.id, partition: partition)) { log throws(Violation) in try log.check(end: end, known: log.end) }
             if partition + 1 < Self.ledgerPartitions { return self.audits[0] = .transactions(partition + 1, from: 0) }
-            self.workload.hold(
-                TransactionLedger.rule, client: self.number, self.workload.transactions.check(self.transactor!.found, next: self.transactor!.next))
+            self.world.check("the audit") { () throws(Violation) in try self.workload.inputs.check(positions: self.transactor!.next) }
             self.audits.removeFirst()
         }
-    }
-}
-
-/// What a reader of committed records makes of a fetch.
-enum CommittedRecords {
-    /// - Returns: offsets and values, and where to read on; nil: there was nothing.
-    static func read(_ bytes: [UInt8], aborted: [(producer: Int64, first: Int64)]) throws(RecordError) -> (records: [(Int64, Int64)], end: Int64?) {
-        var found: [(Int64, Int64)] = []
-        var open = aborted.sorted { $0.first < $1.first }[...]
-        var skipped: Set<Int64> = []
-        var end: Int64?
-        let span = bytes.span.bytes
-        var at = 0
-        while bytes.count - at >= BatchHeader.byteCount {
-            let header = try BatchHeader(span, at: at)
-            guard bytes.count - at >= header.sizeInBytes else { break }
-            let batch = span.extracting(at..<at + header.sizeInBytes)
-            while let first = open.first, first.first <= header.lastOffset { skipped.insert(open.removeFirst().producer) }
-            if header.isControl {
-                if TransactionMarker(batch, header)?.isCommit == false { skipped.remove(header.producerID) }
-            } else if !header.isTransactional || !skipped.contains(header.producerID) {
-                let payload = try decompressedPayload(of: batch, header: header, limit: 1 << 20)
-                try forEachRecord(in: payload.span.bytes, count: header.recordCount) { record throws(RecordError) in
-                    guard let value = record.value, value.count >= 8 else { throw .badRecord(at: at) }
-                    found.append((header.offset(of: record), payload[value.prefix(8)].reduce(Int64(0)) { $0 << 8 | Int64($1) }))
-                }
-            }
-            at += header.sizeInBytes
-            end = header.nextOffset
-        }
-        return (found, end)
     }
 }

@@ -1,4 +1,5 @@
 import Messages
+import Metadata
 import Vocabulary
 
 /// A client as a member of a group.
@@ -171,10 +172,10 @@ extension KafkaClient {
         let index = Int.random(in: 0..<topic.leaders.count, using: &world.workload)
         guard let leader = topic.leaders[index].map(way), isConnected(to: leader) else { return _ = lookAround() }
         let target = Target(name: Self.work, place: .init(topic: topic.id, partition: Int32(index)), leader: leader)
-        let values = takeValues(for: target.place)
-        send(batch(values), to: target) { answer in
+        let (records, bytes) = newBatch(for: target.place)
+        send(bytes, to: target) { answer in
             if answer.errorCode != 0 { return self.refused(answer.errorCode, target.place) }
-            self.acknowledged(values, at: answer.baseOffset, target.place)
+            self.acknowledged(records, at: answer.baseOffset, target.place)
         }
     }
 

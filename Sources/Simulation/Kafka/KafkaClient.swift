@@ -22,6 +22,7 @@ package final class KafkaClient {
     struct Asked {
         let server: HostID
         let correlationID: Int32
+        let type: Any.Type
         /// When it gives up.
         let until: Instant
         let answered: ([UInt8]) throws(WireError) -> Void
@@ -89,6 +90,7 @@ package final class KafkaClient {
     /// It has no work of its own.
     package var isPlain: Bool { worker == nil && transactor == nil && driver == nil }
     package var isAnswered: Bool { asked.isEmpty && audits.isEmpty }
+    var pendingRequest: String? { asked.first.map { "\(host) awaits \($0.type) at \($0.server)" } }
 
     // MARK: - What the world calls
 
@@ -188,7 +190,7 @@ package final class KafkaClient {
         nextCorrelation += 1
         let until = world.now.adding(milliseconds: patienceMs)
         asked.append(
-            Asked(server: server, correlationID: id, until: until) { frame throws(WireError) in
+            Asked(server: server, correlationID: id, type: Request.self, until: until) { frame throws(WireError) in
                 let reply = try KafkaFrame.reply(frame, to: Request.self, version: version)
                 guard reply.correlationID == id else {
                     throw WireError(.unexpectedValue(Int(reply.correlationID)), at: 0, "correlationId")

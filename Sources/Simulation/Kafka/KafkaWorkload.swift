@@ -1,3 +1,5 @@
+import Metadata
+import Records
 import Vocabulary
 
 /// What all Kafka clients of a run know together, and hold the brokers to.
@@ -5,14 +7,15 @@ package final class KafkaWorkload {
     package let world: World
     package let options: KafkaOptions
     var history = TopicHistory()
-    var ledger = PartitionLedger()
+    private var ledgers: [TopicIDPartition: RecordLedger] = [:]
+    let scratch: CodecScratch = CodecScratch()
     var views = BrokerViews()
     var group = GroupLedger()
-    var transactions = TransactionLedger()
+    var inputs = ProcessedInputs()
     /// Whether that broker coordinates the group, for all that is known anywhere.
     var isCoordinator: ((HostID) -> Bool)?
     /// Whether a request to that broker may be served by one that no longer leads the partition.
-    var mayReachFormerLeader: ((PartitionLedger.Place, HostID) -> Bool)?
+    var mayReachFormerLeader: ((TopicIDPartition, HostID) -> Bool)?
     private var nextValue: Int64 = 1
     /// Topics as a broker told them last: whom to ask for what.
     var topics: [String: KnownTopic] = [:]
@@ -34,6 +37,13 @@ package final class KafkaWorkload {
     package init(world: World, options: KafkaOptions) {
         self.world = world
         self.options = options
+    }
+
+    /// These topics keep every record, and are told apart by their ids.
+    func ledger(of place: TopicIDPartition) -> RecordLedger {
+        let log = ledgers[place] ?? RecordLedger(TopicSpec("\(place.topic)"), partition: place.partition, hasClockSkew: false, world: world)
+        ledgers[place] = log
+        return log
     }
 
     func takeValue() -> Int64 {
@@ -59,10 +69,10 @@ package final class KafkaWorkload {
     package var isGroupSettled: Bool {
         guard let topic = topics[KafkaClient.work] else { return false }
         return group.isShared(topic.leaders.count, now: world.now)
-            && topic.leaders.indices.allSatisfy { group.isRead(Int32($0), upTo: ledger.end(of: .init(topic: topic.id, partition: Int32($0)))) }
+            && topic.leaders.indices.allSatisfy { group.isRead(Int32($0), upTo: ledger(of: .init(topic: topic.id, partition: Int32($0))).end) }
     }
 
-    package var transactionsCommitted: Int { transactions.committedCount }
+    package var transactionsCommitted: Int { counters.transactions }
 
     /// The rules that need the whole history.
     /// - Returns: how many parts of it were too entangled to decide.

@@ -13,6 +13,8 @@ package struct ZnodeHistory {
     package private(set) var records: [Record] = []
     package private(set) var paths: [String] = []
     private var numbers: [String: Int] = [:]
+    /// How early a TTL node may expire. Its time is kept in whole milliseconds.
+    var ttlToleranceMs: Int64 = 1
 
     package init() {}
 
@@ -77,11 +79,10 @@ package struct ZnodeHistory {
         }
     }
 
-    /// A node's time is kept in whole milliseconds, so it may end one too soon.
     private mutating func note(_ sweep: ZnodeStep, from start: Instant, _ ttlMs: Int64 = 1) {
         records.append(
             Record(
-                client: 0, invoked: start.adding(milliseconds: ttlMs - 1), returned: nil,
+                client: 0, invoked: start.adding(milliseconds: max(0, ttlMs - ttlToleranceMs)), returned: nil,
                 operation: ZnodeOperation([sweep], .unknown)))
     }
 

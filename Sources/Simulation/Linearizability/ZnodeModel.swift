@@ -7,6 +7,8 @@ package struct ZnodeModel: SequentialModel {
     package enum Node: Hashable, Sendable {
         case absent
         case present(value: Int64, version: Int32, owner: Int64)
+        /// A guarded node that everyone may write.
+        case open(value: Int64, version: Int32)
         /// It goes by itself, some time.
         case mortal(value: Int64, version: Int32, children: Int32, hadChild: Bool)
     }
@@ -100,6 +102,12 @@ package struct ZnodeModel: SequentialModel {
         case .check(_, let asked): return fits(asked) ? .done : .failed(.badVersion)
         case .read: return .found(value: value, version: version, owner: node.owner)
         case .forbidden: return .failed(.noAuth)
+        case .setACL(_, let isOpen):
+            node = isOpen ? .open(value: value, version: version) : .present(value: value, version: version, owner: 0)
+            return .version(version)
+        case .setAsStranger(let number, let new):
+            guard case .open = node else { return .failed(.noAuth) }
+            return perform(.set(node: number, value: new, version: -1), on: &node)
         case .createChild, .deleteChild, .endSession, .sweep:
             invariantFailed("\(step) involves more than one znode")
         }
@@ -110,7 +118,7 @@ extension ZnodeModel.Node {
     fileprivate var content: (value: Int64, version: Int32)? {
         switch self {
         case .absent: nil
-        case .present(let value, let version, _), .mortal(let value, let version, _, _): (value, version)
+        case .present(let value, let version, _), .mortal(let value, let version, _, _), .open(let value, let version): (value, version)
         }
     }
 
@@ -119,6 +127,7 @@ extension ZnodeModel.Node {
     fileprivate mutating func set(_ value: Int64, _ version: Int32) {
         switch self {
         case .absent: break
+        case .open: self = .open(value: value, version: version)
         case .present(_, _, let owner): self = .present(value: value, version: version, owner: owner)
         case .mortal(_, _, let children, let hadChild):
             self = .mortal(value: value, version: version, children: children, hadChild: hadChild)

@@ -18,13 +18,16 @@ package enum ZnodeStep: Equatable, Sendable {
     case sweep(node: Int, value: Int64, needsChild: Bool)
     /// Asked by one whom the node's list bars.
     case forbidden(node: Int)
+    /// Lets everyone write a guarded node, or only its owner.
+    case setACL(node: Int, isOpen: Bool)
+    case setAsStranger(node: Int, value: Int64)
 
     /// The nodes it is about.
     package var nodes: [Int] {
         switch self {
         case .create(let node, _, _), .delete(let node, _), .set(let node, _, _), .check(let node, _),
             .read(let node), .endSession(let node, _), .createMortal(let node, _, _), .sweep(let node, _, _),
-            .forbidden(let node):
+            .forbidden(let node), .setACL(let node, _), .setAsStranger(let node, _):
             [node]
         case .createChild(let node, let parent, _), .deleteChild(let node, let parent): [node, parent]
         }
@@ -46,6 +49,8 @@ package enum ZnodeStep: Equatable, Sendable {
         case .sweep(let node, let value, let needsChild):
             .sweep(node: number(node), value: value, needsChild: needsChild)
         case .forbidden(let node): .forbidden(node: number(node))
+        case .setACL(let node, let isOpen): .setACL(node: number(node), isOpen: isOpen)
+        case .setAsStranger(let node, let value): .setAsStranger(node: number(node), value: value)
         }
     }
 }

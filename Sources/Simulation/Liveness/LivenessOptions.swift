@@ -51,6 +51,7 @@ package struct LivenessOptions: Sendable {
         ]
         if sickness.affectsClock {
             properties["log.retention.check.interval.ms"] = "1000"
+            properties["delegation.token.expiry.check.interval.ms"] = "1000"
             properties["log.cleaner.backoff.ms"] = "1000"
             properties["offsets.retention.check.interval.ms"] = "1000"
         }
@@ -88,6 +89,8 @@ extension SimulationOptions {
         voters = max(voters, 3)
         if liveness.hasMetadataDisk { disks = max(disks, 2) }
         faults.operations.faults = []
+        // The clients that measure progress have share state too.
+        (workload.shares.limitsMemory, workload.shares.deletesTopics) = (false, false)
         faults.kinds.removeAll { $0 == .membership || $0 == .skewClock }
     }
 }

@@ -24,17 +24,22 @@ struct LivenessScenario {
         guard world.failure == nil, let controller = cluster.leader else { return ProgressGaps() }
         let others = cluster.brokerNodes.filter { $0 !== controller }
         let victim = options.victimIsController ? controller : others.randomElement(using: &world.faults)!
+        var tokens =
+            cluster.kafkaUser != nil && options.sickness.affectsClock ? TokenProbe(cluster: cluster) : nil
+        tokens?.create()
         let fault = inject(into: victim) + ", controller \(controller.number)"
         world.note(.world, "SICK:", text: fault)
         workload.beginMeasuring()
         cluster.topics?.resume()
         let start = world.now
         observe(fault, forMs: options.sickness.endsAfterMs ?? options.durationMs)
+        tokens?.create()
         world.overlaps.mark(.fault("sick.\(options.sickness)"), from: start, to: world.now)
         if world.failure == nil { heal(victim, context: "after \(fault)") }
         let gaps = workload.gaps
         if world.failure == nil, options.sickness.affectsClock { reloadCoordinators(of: victim) }
         if world.failure == nil { workload.stopAndAudit(context: "after \(fault)") }
+        tokens?.check()
         return gaps
     }
 

@@ -137,6 +137,10 @@ final class LivenessWorkload {
         }
         for client in clients { client.isQuiet = true }
         for session in cluster.stickySessions { session.stopWriting() }
+        // Before a later power loss leaves a request on a half-open connection.
+        cluster.require("every request gets a response", withinMs: 15_000) {
+            clients.compactMap(\.pendingRequest).first
+        }
         for topic in topics { world.check(context, topic.checkReplicas) }
     }
 }

@@ -1,5 +1,6 @@
 import CommitLog
 import HashTreeCollections
+import Messages
 import Metadata
 import Partitions
 import Records
@@ -13,8 +14,7 @@ final class RetainedTopic {
     let contents: Contents
     let partitions: Range<Int32>
     private unowned let cluster: Cluster
-    private var nextKey = 0
-    private var acknowledged: [Int32: [(offset: Int64, key: Int)]] = [:]
+    private let logs: [RecordLedger]
 
     private var world: World { cluster.world }
     private var rule: String { "\(contents) are kept for their retention time" }
@@ -22,6 +22,10 @@ final class RetainedTopic {
     init(_ contents: Contents, cluster: Cluster) {
         (self.contents, self.cluster) = (contents, cluster)
         partitions = 0..<Int32(cluster.brokerNodes.count)
+        logs = partitions.map {
+            RecordLedger(
+                TopicSpec(contents.rawValue), partition: $0, hasClockSkew: false, world: cluster.world)
+        }
     }
 
     var name: String { contents.rawValue }
@@ -36,20 +40,20 @@ final class RetainedTopic {
     }
 
     /// Appends one record. Some are large, and some are scheduled for a time after the end of the run.
-    /// - Returns: its key.
-    func appendRecord(to builder: inout BatchBuilder) -> Int {
-        nextKey += 1
-        let size = world.workload.once(in: 4) ? 2 * Sickness.segmentBytesMax : 10
-        let schedule = (KeyedRecord.scheduleHeader, Array("\(world.wallClockMs + 3_600_000)".utf8))
-        builder.append(
-            timestamp: world.wallClockMs, key: ZnodeClient.bytes(of: Int64(nextKey)),
-            value: contents == .tombstones ? nil : [UInt8](repeating: 0x78, count: size),
-            headers: nextKey.isMultiple(of: 7) ? [schedule] : [])
-        return nextKey
+    func appendRecord(of partition: Int32, to builder: inout BatchBuilder) -> KeyedRecord {
+        let log = logs[Int(partition)]
+        let (id, size) = (log.entries.count, world.workload.once(in: 4) ? 2 * Sickness.segmentBytesMax : 10)
+        let record = builder.append(
+            id: id, key: id, value: contents == .tombstones ? nil : [UInt8](repeating: 0x78, count: size),
+            timestamp: world.wallClockMs, schedule: id % 7 == 6 ? "\(world.wallClockMs + 3_600_000)" : nil)
+        log.add([record], in: nil)
+        return record
     }
 
-    func didAcknowledge(_ key: Int, partition: Int32, offset: Int64) {
-        acknowledged[partition, default: []].append((offset, key))
+    func didAcknowledge(_ record: KeyedRecord, partition: Int32, offset: Int64) {
+        world.check("Produce to \(name)-\(partition)") { () throws(Violation) in
+            try logs[Int(partition)].acknowledge(record, at: offset)
+        }
         cluster.kafka.count(\.produced)
     }
 
@@ -67,14 +71,12 @@ final class RetainedTopic {
     func checkReplicas() throws(Violation) {
         for (node, replica) in replicas where cluster.isInSync(replica, on: node) {
             guard let reader = replica.reader else { continue }
-            let stored = Dictionary(grouping: try Self.records(in: reader), by: \.record.key)
-            for (offset, key) in acknowledged[replica.key.partition] ?? [] {
-                let found = stored[key]?.map(\.offset) ?? []
-                if found == [offset] { continue }
-                let subject = Self.describe(replica, on: node)
-                if found.isEmpty { throw Violation(rule, "\(subject) lacks offset \(offset)") }
-                throw Violation(KafkaClient.kept, "\(subject) has the record of offset \(offset) at \(found)")
-            }
+            do {
+                let (log, stored) = (logs[Int(replica.key.partition)], try records(in: reader))
+                try log.check(logStart: stored.start)
+                try log.check(stored, readsCommitted: false)
+                try log.check(end: stored.end, known: log.end)
+            } catch { throw Violation(error.rule, "\(Self.describe(replica, on: node)): \(error.details)") }
         }
     }
 
@@ -88,23 +90,15 @@ final class RetainedTopic {
         "\(replica.isLed ? "leader" : "follower") \(node.number) of \(replica.id)"
     }
 
-    private static func records(in reader: LogReader) throws(Violation) -> [(
-        offset: Int64, record: KeyedRecord
-    )] {
-        let scratch = CodecScratch()
-        var records: [(offset: Int64, record: KeyedRecord)] = []
-        var position = reader.startOffset
-        while position < reader.endOffset {
-            let bytes: [UInt8]
-            do { bytes = try reader.batches(from: position, maxBytes: 16 << 20) } catch {
-                throw Violation("an in-sync replica can be read", "\(error) at \(position)")
+    private func records(in reader: LogReader) throws(Violation) -> FetchedRange {
+        var (stored, data) = (FetchedRange(from: reader.startOffset.value), FetchResponse.PartitionData())
+        while stored.end < reader.endOffset.value {
+            do { data.records = try reader.batches(from: Offset(stored.end), maxBytes: 16 << 20) } catch {
+                throw Violation("an in-sync replica can be read", "\(error) at \(stored.end)")
             }
-            let read = try StrictBatch.decodeAll(bytes, scratch: scratch).flatMap(\.records).filter {
-                $0.offset >= position.value
-            }
-            records += read
-            position = Offset((read.last?.offset ?? position.value) + 1)
+            if data.records == [] { break }
+            try stored.add(data, mayHaveGaps: true, scratch: cluster.kafka.scratch)
         }
-        return records
+        return stored
     }
 }

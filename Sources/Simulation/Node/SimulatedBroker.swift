@@ -1,4 +1,5 @@
 import Broker
+import Coordinators
 import Cryptography
 import Loops
 import Metadata
@@ -13,6 +14,7 @@ enum SimulatedBroker {
     static let kafkaPort: UInt16 = 9092
     static let quorumPort: UInt16 = 9093
     static let zookeeperPort: UInt16 = 2181
+    static let clockJumpHoldMs: Int64 = 10_000
     static let clusterID = "simulated-cluster-0000"
 
     /// Builds the cluster that the options ask for: machines with formatted disks, clients, an operator. Nothing runs yet.
@@ -25,13 +27,14 @@ enum SimulatedBroker {
         if options.store.isEnabled { cluster.store = SimulatedStore(options.store, bucket: bucket, world: cluster.world) }
         cluster.store?.logVersion = { [unowned cluster] in cluster.logVersion(in: $0, on: $1) }
         cluster.store?.willWritePoint = { [unowned cluster] bytes throws(Violation) in try RestoreChecker.checkOffsets(ofPoint: bytes, in: cluster) }
+        cluster.mayPreallocate = options.properties["log.preallocate"] != nil
         if options.isSecured { cluster.kafkaUser = .app }
         if options.hasSeparateControllers { cluster.controllerOnlyCount = options.voters }
         for _ in 0..<options.brokers {
             cluster.addNode(disks: options.disks) { try boot($0, options, now: $1, seed: $2) }
         }
         for node in cluster.nodes {
-            node.store = cluster.store
+            (node.store, node.clusterID) = (cluster.store, options.clusterID)
             node.usualSyncLatency = options.syncMicroseconds
             node.preemption = (options.preemptOnceIn, options.preemptMaxMs)
             for (index, disk) in node.disks.enumerated() {
@@ -98,15 +101,20 @@ enum SimulatedBroker {
             config.properties["offsets.topic.num.partitions"] = "1"
             config.properties["transaction.state.log.num.partitions"] = "2"
         }
+        if options.workload.topics.actions.contains(.redrive) {
+            // The lock of a killed redrive lasts for a session.
+            config.properties["group.consumer.session.timeout.ms"] = "\(GroupLedger.sessionMs)"
+            config.properties["group.consumer.heartbeat.interval.ms"] = "500"
+        }
         config.servesSchemas = options.usesSchemas
         if options.usesSchemas { config.properties.merge(SchemaWorkload.brokerProperties) { known, _ in known } }
-        config.properties.merge(options.workload.shares.brokerProperties) { _, given in given }
+        config.properties.merge(options.workload.shares.brokerProperties(for: options.workload.topics.specs)) { _, given in given }
         config.properties.merge(options.workload.topics.brokerProperties) { _, given in given }
         config.properties.merge(options.store.brokerProperties) { _, given in given }
         if options.liveness.isEnabled { config.properties.merge(options.liveness.brokerProperties(brokers: options.brokerRoleCount)) { _, given in given } }
         config.properties.merge(options.properties) { _, given in given }
         // Workloads end by moving all clocks forward, which a node that cannot compare clocks would doubt for an hour.
-        if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = 10_000 }
+        if !options.liveness.isEnabled { config.quorum.clockJumpHoldMs = clockJumpHoldMs }
         config.remoteSizes = options.store.sizes
         config.dataLoops = options.dataLoops
         let address = node.network.addresses.address(ofBroker:)
@@ -156,6 +164,7 @@ enum SimulatedBroker {
             hasLeft: { broker.quorum.hasLeft },
             hasLostDisk: { broker.disks.contains { $0.standing == .offline } })
         booted.isCatchingUp = { broker.quorum.isCatchingUp }
+        booted.shareStateBytes = { Int(broker.metrics.shares.memory.bytes) }
         booted.closedLogCount = { broker.metrics.control.closedLogs }
         booted.committedRecordsTruncated = { broker.metrics.byLoop.reduce(0) { $0 + $1.counters.committedRecordsTruncated } }
         return booted
@@ -170,11 +179,11 @@ enum SimulatedBroker {
         case .addVoter(let broker):
             quorumOperator.addVoter(
                 Int32(broker), directory: directoryID(broker),
-                listener: ("CONTROLLER", cluster.network.addresses.address(ofBroker: broker), quorumPort), cluster: clusterID,
+                listener: ("CONTROLLER", cluster.network.addresses.address(ofBroker: broker), quorumPort), cluster: cluster.node(broker).clusterID,
                 at: server)
         case .removeVoter(let broker):
             quorumOperator.removeVoter(
-                Int32(broker), directory: directoryID(broker), cluster: clusterID, at: server)
+                Int32(broker), directory: directoryID(broker), cluster: cluster.node(broker).clusterID, at: server)
         case .transferLeadership(let broker):
             let node = cluster.leader ?? cluster.nodes[0]
             guard node.state == .running else { return }

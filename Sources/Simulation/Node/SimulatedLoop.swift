@@ -91,6 +91,7 @@ package struct BootedBroker {
     /// Whether its metadata log has yet to catch up with a leader's.
     var isCatchingUp: () -> Bool = { false }
     var closedLogCount: () -> Int = { 0 }
+    var shareStateBytes: () -> Int = { 0 }
     var committedRecordsTruncated: () -> UInt64 = { 0 }
 
     package init(

@@ -53,6 +53,7 @@ package final class SimulatedNode {
     /// It has a replica of a partition with unclean elections.
     var mayTruncateCommitted: Bool = false
     var store: SimulatedStore?
+    var clusterID: String = SimulatedBroker.clusterID
     var didLog: ((_ message: String) -> Void)?
     /// It runs on the metadata log from before a quorum recovery, which the checkers no longer follow.
     var hasOldHistory = false
@@ -71,6 +72,7 @@ package final class SimulatedNode {
     var topologyVersion: UInt64? { hasOldHistory ? nil : booted?.topology?.currentVersion }
     var isCatchingUp: Bool { booted?.isCatchingUp() ?? true }
     var closedLogCount: Int { booted?.closedLogCount() ?? 0 }
+    var shareStateBytes: Int { booted?.shareStateBytes() ?? 0 }
     var committedRecordsTruncated: UInt64 { booted?.committedRecordsTruncated() ?? 0 }
     var id: BrokerID { BrokerID(Int32(number)) }
 
@@ -190,7 +192,7 @@ package final class SimulatedNode {
     /// The process ends with a message.
     func failed(_ why: String) {
         startFailure = why
-        if !mayFail { world.fail("a broker does not exit unexpectedly", "broker \(number): \(why)") }
+        if !mayFail, !disks.contains(where: \.hasStopped) { world.fail("a broker does not exit unexpectedly", "broker \(number): \(why)") }
     }
 
     private func listen(_ port: BootedBroker.Port) {

@@ -20,7 +20,7 @@ enum Volumes {
         for (index, disk) in node.disks.enumerated() where disk.paths.isEmpty {
             let voter = index == 0 ? voters.first { $0.id == node.id } : nil
             let identity = DirectoryIdentity(
-                clusterID: SimulatedBroker.clusterID, nodeID: node.id,
+                clusterID: node.clusterID, nodeID: node.id,
                 directoryID: voter?.directory ?? UUID128(using: &node.world.options))
             do {
                 _ = try LogDirectory.open(disk, identity: identity)

@@ -7,6 +7,8 @@ final class SimulatedBucket {
     var uploads: UploadCounter = UploadCounter()
     /// It was emptied, and the operator has yet to reset it.
     var isLost: Bool = false
+    /// Of segments, by directory.
+    private(set) var downloadedBytes: [String: Int] = [:]
     private var objects: [String: [UInt8]] = [:]
     /// The highest metadata offset of a manifest in each directory.
     private var manifestOffsets: [String: Int64] = [:]
@@ -64,8 +66,9 @@ final class SimulatedBucket {
             guard let bytes = objects[root + key] else {
                 return .failure(ObjectError(.notFound, "\(key) does not exist"))
             }
-            return .success(
-                ObjectResponse(bytes: range.map { Array(bytes[$0.clamped(to: bytes.indices)]) } ?? bytes))
+            let part = range.map { Array(bytes[$0.clamped(to: bytes.indices)]) } ?? bytes
+            if key.hasSuffix(".log") { downloadedBytes[Self.directory(of: key), default: 0] += part.count }
+            return .success(ObjectResponse(bytes: part))
         case .put(let key, let bytes):
             let (directory, offset) = (Self.directory(of: key), BucketLayout.offset(in: key) ?? 0)
             if offset < manifestOffsets[directory] ?? 0 {

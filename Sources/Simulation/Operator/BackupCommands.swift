@@ -29,10 +29,6 @@ final class BackupCommands {
 
     private var isAvailable: Bool { cluster.store != nil && cluster.newestImage?.metadataVersion == .latest }
 
-    private var anyLifetime: Instant {
-        world.now.adding(milliseconds: Int64(world.workload.once(in: 3) ? world.random(0...300) : 3000))
-    }
-
     /// Call after the faults have healed.
     func finish() {
         cluster.require("tiering can be turned off with a download", withinMs: 90_000) {
@@ -64,7 +60,7 @@ final class BackupCommands {
 
     func verifyPoint() -> Bool {
         guard isAvailable, let store = cluster.store else { return false }
-        let damage = CommandSession.run(in: cluster, diesAt: anyLifetime) { session in
+        let damage = CommandSession.run(in: cluster, diesAt: world.anyCommandDeath()) { session in
             var verification = try PointVerification(RestorePoints(session), at: nil)
             try verification.run { _ in }
             return verification.damage
@@ -94,7 +90,7 @@ final class BackupCommands {
                 world.workload.once(in: 2) ? nil : world.wallClockMs - Int64(world.random(0...4000))
             )
         }
-        return restoreTopic(until: anyLifetime)
+        return restoreTopic(until: world.anyCommandDeath())
     }
 
     private func restoreTopic(until death: Instant) -> Bool {
@@ -166,7 +162,7 @@ final class BackupCommands {
             // The ledger permits no loss.
             for log in logs where log.topicName == name { log.tieredSinceMs = nil }
         }
-        return disableTiering(until: anyLifetime)
+        return disableTiering(until: world.anyCommandDeath())
     }
 
     private func disableTiering(until death: Instant) -> Bool {

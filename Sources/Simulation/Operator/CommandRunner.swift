@@ -9,16 +9,20 @@ import Vocabulary
 /// Runs the operator's commands, one at a time, through the code that the command line uses. Some die half way.
 final class CommandRunner {
     private unowned let cluster: Cluster
-    private let options: TopicOptions
+    private let simulation: SimulationOptions
     private let backups: BackupCommands
+    private let redrives: RedriveCommands
+    private var mirror: MirrorCommands?
     private var cordoned: Set<Int32> = []
     private var hasResetBucket: Bool = false
 
     private var world: World { cluster.world }
+    private var options: TopicOptions { simulation.workload.topics }
     private var logs: [RecordLedger] { cluster.topics?.logs ?? [] }
 
-    init(_ options: TopicOptions, cluster: Cluster) {
-        (self.options, self.cluster, backups) = (options, cluster, BackupCommands(cluster: cluster))
+    init(_ simulation: SimulationOptions, cluster: Cluster) {
+        (self.simulation, self.cluster) = (simulation, cluster)
+        (backups, redrives) = (BackupCommands(cluster: cluster), RedriveCommands(cluster: cluster))
     }
 
     /// Runs the cluster for at least that long.
@@ -45,7 +49,11 @@ final class CommandRunner {
         }
         cluster.require("a broker can be uncordoned") { uncordon() ? nil : cluster.standing }
         backups.finish()
+        redrives.finish()
     }
+
+    /// Call after the producers have stopped.
+    func finishMirror() { mirror.take()?.finish() }
 
     /// - Returns: false if the command does not apply.
     private func perform(_ command: OperatorAction) -> Bool {
@@ -55,7 +63,19 @@ final class CommandRunner {
         case .recreate: return recreate()
         case .restoreTopic: return backups.restoreTopic()
         case .verifyPoint: return backups.verifyPoint()
-        case .disableTiering: return backups.disableTiering()
+        case .disableTiering:
+            guard backups.disableTiering() else { return false }
+            // The journal may still have records whose positions the download has changed.
+            if simulation.faults.kinds.contains(.kill) {
+                cluster.onFault?(.kill(broker: world.random(1...cluster.nodes.count), ms: 100))
+            }
+        case .redrive: return redrives.redrive()
+        case .promote where mirror?.promoteEarly() == true: break
+        case .mirror, .promote:
+            guard !logs.isEmpty, options.actions.contains(.mirror) else { return false }
+            mirror = mirror ?? MirrorCommands(from: cluster, simulation)
+            mirror?.mirror()
+            return command == .mirror
         case .resetBucket:
             guard let store = cluster.store else { return false }
             if !store.bucket.isLost {

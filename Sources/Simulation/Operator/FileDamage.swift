@@ -39,8 +39,19 @@ struct FileDamage {
         disk.setBytes(Array(bytes[..<size]), of: path)
     }
 
+    func corruptLastMetadataBatch() {
+        guard
+            let path = disk.paths.last(where: {
+                $0.hasPrefix(Volumes.metadataDirectory) && $0.hasSuffix(".log")
+            }),
+            let last = disk.bytes(of: path)?.lastIndex(where: { $0 != 0 })
+        else { return }
+        disk.corrupt(path, at: last)
+    }
+
     /// Flips a bit in some of the journal's writes. See `JournalFormat` for the layout.
-    func corruptJournal() {
+    /// - Parameter atEnd: in the last writes, where it looks like a torn write, and not in the others.
+    func corruptJournal(atEnd: Bool = false) {
         let (blockBytes, headerBytes, writesInFlight) = (4096, 48, 4)
         for path in disk.paths where path.hasPrefix("journal-") {
             guard let bytes = disk.bytes(of: path), bytes.count > 2 * blockBytes else { continue }
@@ -52,8 +63,8 @@ struct FileDamage {
             let writes = stride(from: 2 * blockBytes, through: bytes.count - blockBytes, by: blockBytes)
                 .filter { journalIDs.contains(bytes[$0 + 8..<$0 + 24]) }
                 .sorted { number(at: $0) < number(at: $1) }
-            // Corruption in the last writes looks the same as a torn write.
-            for start in writes.dropLast(writesInFlight) where world.faults.once(in: 3) {
+            for start in atEnd ? writes.suffix(writesInFlight) : writes.dropLast(writesInFlight)
+            where world.faults.once(in: 3) {
                 disk.corrupt(path, at: start + headerBytes)
             }
         }

@@ -8,6 +8,8 @@ package enum OperatorAction: String, CaseIterable, Sendable {
     case resetBucket
     /// `topic restore --as`, `cluster restore --verify` and `topic disable-tiering`.
     case restoreTopic, verifyPoint, disableTiering
+    /// `mirror` and `mirror promote` to a second cluster, and `queue redrive`.
+    case mirror, promote, redrive
 
     /// `CommandRunner` performs it, in several requests. `TopicOperator` performs the others.
     var isCommand: Bool {

@@ -17,6 +17,8 @@ package enum OperatorFault: String, CaseIterable, Sendable {
     case shortenedFile
     /// A corrupt journal after a power loss, and a crash of the start that finds it.
     case corruptJournal
+    /// The same in the last writes of the journal or the metadata log, where it looks like a torn write.
+    case corruptLastWrite
     /// A block-level rollback in an idle cluster, whose only other replica returns after the election.
     case lateWitness
     /// All brokers stop and return under new addresses.

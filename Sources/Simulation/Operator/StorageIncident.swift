@@ -29,6 +29,7 @@ struct StorageIncident {
         switch fault {
         case .olderBackup, .liveSnapshot: isSilentRollback = level == .block
         case .shortenedFile: isSilentRollback = steps.world.faults.once(in: 2)
+        case .corruptLastWrite: isSilentRollback = true
         default: isSilentRollback = false
         }
     }
@@ -95,7 +96,9 @@ struct StorageIncident {
             }
         let chosen = Array(candidates.prefix(count))
         // The journal matters only if the segments have lost their unsynced writes.
-        let halt = fault == .corruptJournal ? .power : steps.pick(Operator.Halt.allCases)
+        let halt =
+            fault == .corruptJournal || fault == .corruptLastWrite
+            ? .power : steps.pick(Operator.Halt.allCases)
         let gapMaxMs: Int64 = steps.pick([0, 0, 500])
         for node in (chosen + [victim]).shuffled(using: &world.faults) {
             steps.halt(node, by: halt)
@@ -115,6 +118,11 @@ struct StorageIncident {
             }
         case .foreignVolume: mountForeignVolume()
         case .missingFile, .shortenedFile: damageFile(on: steps.pick(disks))
+        case .corruptLastWrite:
+            if world.faults.once(in: 2) {
+                return FileDamage(victim.disks[0], world).corruptLastMetadataBatch()
+            }
+            for index in disks { FileDamage(victim.disks[index], world).corruptJournal(atEnd: true) }
         case .corruptJournal:
             for index in disks { FileDamage(victim.disks[index], world).corruptJournal() }
             steps.start(victim)

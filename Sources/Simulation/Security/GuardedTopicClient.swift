@@ -50,7 +50,8 @@ final class GuardedTopicClient: ClientDriver {
     private func produce(to id: TopicID, _ client: KafkaClient, at server: HostID) {
         let (value, sentAt) = (checker.nextValue(for: user), world.now)
         let request = ProduceRequest(
-            topic: AccessChecker.topic, id: id, batches: [(0, client.batch([value]))], timeoutMs: 1000)
+            topic: AccessChecker.topic, id: id, batches: [(0, client.batch([Int(value)]).bytes)],
+            timeoutMs: 1000)
         client.ask(request, version: world.workload.once(in: 2) ? 12 : 13, at: server) { [self] response in
             guard let error = response.responses.first?.partitionResponses.first?.errorCode else { return }
             checker.produced(value, by: user, at: server, sentAt: sentAt, error: error)
@@ -83,9 +84,12 @@ final class GuardedTopicClient: ClientDriver {
             }
             guard let result = response.responses.first?.partitions.first else { return }
             // Other checkers report corrupt records.
-            let records = (try? FetchedRecords.read(result.records ?? [])) ?? []
+            let records =
+                (try? StrictBatch.decodeAll(result.records ?? [], scratch: cluster.kafka.scratch))?.flatMap(
+                    \.records) ?? []
             checker.fetched(
-                records.map(\.value), by: user, at: server, sentAt: sentAt, error: result.errorCode)
+                records.map { Int64($0.record.id) }, by: user, at: server, sentAt: sentAt,
+                error: result.errorCode)
             if let last = records.last { (offset, succeededAt) = (last.offset + 1, world.now) }
             if result.errorCode == ErrorCode.offsetOutOfRange.rawValue { offset = 0 }
             if result.errorCode == ErrorCode.unknownTopicId.rawValue { session = nil }

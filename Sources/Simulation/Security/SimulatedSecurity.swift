@@ -32,6 +32,7 @@ extension BrokerConfig {
         let own = SimulatedUser.broker
         settings.login = SASLLogin(.plain, user: own.rawValue, password: own.password)
         security.listeners = [listener: settings, controllerListener: settings]
+        security.tokenSecret = Array("token-secret".utf8)
         interBrokerListener = listener
         security.controllerListener = controllerListener
         authorizer = StandardAuthorizer(

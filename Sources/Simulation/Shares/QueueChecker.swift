@@ -227,7 +227,8 @@ final class QueueChecker {
     func checkNothingIsLost(_ counts: Counts) throws(Violation) {
         accounts = TaskAccounts()
         // Retention may have removed records before the group's first fetch. Those are not counted as expired.
-        let first = log.loss.isPossible ? current.lowestRead ?? log.end : 0
+        let first =
+            log.loss.isPossible || settings.latest.start == "latest" ? current.lowestRead ?? log.end : 0
         for offset in min(first, log.end)..<log.end where log[offset] != nil {
             if offset >= current.dueFrom {
                 try accounts.addDue(offset, of: log, in: current, under: rules(of: offset, in: current))

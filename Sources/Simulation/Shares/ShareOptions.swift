@@ -24,6 +24,10 @@ package struct ShareOptions: Sendable {
     /// The dead-letter topic is missing for so long after the groups start.
     private(set) var deadLetterDelayMs: Int64 = 0
     private var writeTimeoutMs = 1000
+    /// A few unfinished tasks in each queue reach `share.coordinator.memory.max.bytes`.
+    var limitsMemory: Bool = false
+    /// At the end of a run without an object store.
+    var deletesTopics: Bool = false
     /// The groups take these in turn.
     private var rules = [
         ShareRules(deliveryLimit: 3, backoffMs: 100, readsCommitted: true, deadLetters: .withContents),
@@ -46,6 +50,8 @@ package struct ShareOptions: Sendable {
                 deadLetters: chance.pick(.withContents, .withoutContents, isFirst ? .withContents : .dropped))
         }
         if chance.once(in: 2) { options.operations = Operation.allCases.filter { _ in chance.once(in: 2) } }
+        options.rules[1].start = chance.pick("earliest", "by_duration:P1D", "latest")
+        (options.limitsMemory, options.deletesTopics) = (chance.once(in: 4), chance.once(in: 3))
         return options
     }
 
@@ -53,6 +59,8 @@ package struct ShareOptions: Sendable {
         (0..<groupCount).map { index in
             var own = rules[index % rules.count]
             own.lockMs = lockMs
+            // The model of a deletion is a move to offset 0.
+            if own.start == "latest", !operations.isEmpty { own.start = "earliest" }
             return ("queue-\(index)", own)
         }
     }
@@ -72,9 +80,13 @@ package struct ShareOptions: Sendable {
         return names.map { TopicPartition(topic: $0, partition: 0) }
     }
 
-    var brokerProperties: [String: String] {
+    func brokerProperties(for topics: [TopicSpec]) -> [String: String] {
         guard isEnabled else { return [:] }
+        // An empty queue takes about 410 bytes, and a page of tasks more than 100.
+        let queueCount =
+            groupCount * topics.filter(\.isQueue).reduce(0) { $0 + Int($1.partitions.upperBound) }
         return [
+            "share.coordinator.memory.max.bytes": "\(limitsMemory ? 510 * queueCount + 50 : 256 << 20)",
             "group.share.min.record.lock.duration.ms": "1000",
             "group.share.partition.max.record.locks": "100",
             "group.share.min.heartbeat.interval.ms": "1000",

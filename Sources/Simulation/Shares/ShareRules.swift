@@ -16,6 +16,8 @@ package struct ShareRules: Sendable {
     var deadLetters: DeadLetters
     var deadLetterTopic = ShareOptions.deadLetterTopic
     var lockMs: Int64
+    /// `share.auto.offset.reset`
+    var start: String = "earliest"
     /// Counts the changes. It is added to the maximum backoff, so that a broker's metadata shows it.
     var revision = 0
 
@@ -53,7 +55,7 @@ package struct ShareRules: Sendable {
 
     private var configs: KeyValuePairs<String, String> {
         [
-            "share.auto.offset.reset": "earliest",
+            "share.auto.offset.reset": start,
             "share.record.lock.duration.ms": "\(lockMs)",
             "share.delivery.count.limit": "\(deliveryLimit)",
             "share.isolation.level": readsCommitted ? "read_committed" : "read_uncommitted",

@@ -5,6 +5,7 @@ import Vocabulary
 /// Runs share groups on the ledger's queue topics.
 final class ShareWorkload {
     private unowned let cluster: Cluster
+    private let options: ShareOptions
     private let logs: [RecordLedger]
     private let checkers: [QueueChecker]
     private let admin: ShareAdmin
@@ -33,6 +34,7 @@ final class ShareWorkload {
             logs.map { QueueChecker(settings: settings, log: $0, sessionEnds: sessionEnds, cluster: cluster) }
         }
         (self.cluster, self.logs, self.admin, checkers) = (cluster, logs, admin, Array(groups.joined()))
+        self.options = options
         deadLetters = DeadLetterReader(options, cluster: cluster)
         consumers = (0..<groups.count * options.members).map {
             ShareConsumer(
@@ -55,6 +57,10 @@ final class ShareWorkload {
             .reduce(into: ShareCoverage()) { $0.add($1) }
     }
 
+    var groups: [String] { options.groups.map(\.name) }
+
+    func makeDeadLetterReader() -> DeadLetterReader { DeadLetterReader(options, cluster: cluster) }
+
     var deliveryCount: Int { checkers.reduce(0) { $0 + $1.coverage[.delivery] } }
 
     var changeCoverage: QueueChangeCoverage {
@@ -73,8 +79,7 @@ final class ShareWorkload {
     func drainAndCheck() {
         for client in clients { client.isSteady = true }
         // Due times are on the leader's clock, and one that ran ahead may have set them.
-        let skewMs = cluster.pastSkewsMs.upperBound
-        for node in cluster.nodes { node.clockSkewMs = skewMs }
+        cluster.setClocks(skewMs: cluster.pastSkewsMs.upperBound)
         cluster.require("an operation on a share group completes") {
             queueOperator?.unfinishedOperation.map { "\($0); \(cluster.standing)" }
         }
@@ -90,6 +95,26 @@ final class ShareWorkload {
             cluster.run(forMs: 200)
         }
         for client in clients { client.isQuiet = true }
+    }
+
+    /// Deletes the topics under the running members. No broker may keep their share state.
+    func deleteTopics() {
+        guard options.deletesTopics else { return }
+        for client in clients {
+            client.isQuiet = false
+            client.wakeNow()
+        }
+        cluster.run(forMs: 300)
+        for log in logs { log.exists = false }
+        BucketCleanup(cluster: cluster, logs: logs).deleteTopics()
+        cluster.run(forMs: 2000)
+        for client in clients { client.isQuiet = true }
+        // Coordinators look for it once a minute.
+        cluster.require("a deleted topic leaves no share state", withinMs: 130_000) {
+            cluster.nodes.first { $0.shareStateBytes > 0 }.map {
+                "broker \($0.number) has \($0.shareStateBytes) bytes"
+            }
+        }
     }
 
     private func findLoss() -> Violation? {

@@ -33,10 +33,16 @@ final class BackupPhases {
         cluster.awaitRestorePoint()
         let cleanup = BucketCleanup(cluster: cluster, logs: topics.logs)
         cleanup.requireCollection()
-        if options.restore == .none {
+        let incidents = BucketIncidents(steps, topics: topics, store: store)
+        if options.coldFetchBytes > 0 {
+            phase(.coldRead) { incidents.readCold(fetchBytes: options.coldFetchBytes) }
+        }
+        switch options.restore {
+        case .none:
+            if options.losesObject { phase(.lostObject, incidents.loseObject) }
             phase(.emptyBucket) { cleanup.run(refusesDeletes: options.refusesDeletes) }
-        } else {
-            phase(options.restore == .drill ? .drill : .disaster, restore)
+        case .clone: phase(.clone, incidents.clone)
+        case .drill, .disaster: phase(options.restore == .drill ? .drill : .disaster, restore)
         }
     }
 
@@ -72,6 +78,9 @@ final class BackupPhases {
     }
 
     private func restore() {
+        let (state, cleanup) = (
+            BackedUpState(of: cluster), BucketCleanup(cluster: cluster, logs: topics.logs)
+        )
         // Frequent commits are more likely to be in progress during the point.
         topics.resume(isSteady: true)
         cluster.run(forMs: 500)
@@ -100,6 +109,13 @@ final class BackupPhases {
             deleteOriginalTopics(catchingUp: restored.cluster)
         }
         guard let logs = restored.check(against: topics, pointMs: pointMs) else { return }
+        // A sole voter of a liveness run would doubt the new time for an hour.
+        if options.restore == .drill, options.endsDrill, trial == nil, !steps.simulation.liveness.isEnabled {
+            // The drill's world does not run any more, and the operator removes its own objects.
+            store.bucket.remove { $0.hasPrefix("\(url)/\(restored.cluster.history ?? .zero)/") }
+            cluster.setClocks(skewMs: 12 * FaultPlan.clockSkewMaxMs)
+            return phase(.leaseExpiry) { cleanup.run(refusesDeletes: false) }
+        }
         destroyOriginal()
         if options.movesOriginal, trial == nil, url != store.options.url, restored.isRunning {
             restored.cluster.run(forMs: 10_000) { !store.hasLateRequests }
@@ -107,6 +123,7 @@ final class BackupPhases {
             coverage.count(.movedObjects)
         }
         restored.use(logs)
+        state.check(in: restored.cluster, logs: logs)
         restored.cluster.run(forMs: 10_000) { !store.hasLateRequests }
         if let trial, restored.isRunning { return end(trial, beside: restored) }
         restored.cluster.takeOverSources()
@@ -135,10 +152,7 @@ final class BackupPhases {
         trial.cluster.run(forMs: 1500)
         trial.report(to: restored.cluster.world)
         // Their caches would hide a deleted object.
-        for node in restored.cluster.nodes {
-            node.crash(.process)
-            node.start()
-        }
+        restored.cluster.restartAll()
         restored.audit()
         coverage.count(.trial)
         steps.world.overlaps.mark(.phase(.trial), from: start, to: restored.cluster.world.now)

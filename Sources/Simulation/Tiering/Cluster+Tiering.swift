@@ -39,6 +39,7 @@ extension Cluster {
     func takeOverSources() {
         var request = RestoreClusterRequest()
         (request.originalIsGone, request.force) = (true, true)
+        request.history = newestImage?.remote.sources.first?.history ?? .zero
         let client = BlockingClient(cluster: self)
         require("a restored cluster takes over the original's objects") {
             let response = client.call(request, version: 0)

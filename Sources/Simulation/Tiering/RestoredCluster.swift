@@ -4,64 +4,35 @@ import Metadata
 import RemoteLog
 import Vocabulary
 
-/// A new cluster that is restored from the original's bucket. It has its own world, whose clock also drives that of
-/// an older cluster.
+/// A new cluster that is restored from the original's bucket.
 final class RestoredCluster {
-    private static let stepMs: Int64 = 5
-
-    let cluster: Cluster
+    private let second: SecondCluster
     private let original: Operator
     private let older: Cluster
     private let options: SimulationOptions
-    private let plan: FaultPlan
     private let client: BlockingClient
 
-    private var world: World { cluster.world }
+    var cluster: Cluster { second.cluster }
     var isRunning: Bool { world.failure == nil }
+    private var world: World { cluster.world }
+    private var plan: FaultPlan { second.plan }
 
     init(from original: Operator, at url: String, brokers: Int, beside older: Cluster) {
-        var options = original.simulation
-        (options.brokers, options.voters) = (brokers, brokers < 3 ? 1 : 3)
-        (options.hasSeparateControllers, options.inSyncMin, options.liveness.isEnabled) = (false, 1, false)
-        options.faults.rotting = Array(options.faults.rotting.filter { $0 <= 3 }.prefix(options.voters / 2))
+        var options = original.simulation.resized(toBrokers: brokers)
         options.store.url = url
         options.workload.topics.actions.removeAll { $0 == .switchTiering }
-        let world = World(
-            seed: older.world.seed ^ older.world.digest.value, brokers: brokers, now: older.world.now)
-        world.trace.print = older.world.trace.print.map { print in { print("new " + $0) } }
-        cluster = Cluster(world: world, network: options.network, workload: options.workload)
-        plan = FaultPlan(options.faults, on: cluster)
-        SimulatedBroker.addNodes(to: cluster, options, bucket: original.cluster.store!.bucket)
+        second = SecondCluster("the cluster at \(url)", options, beside: older)
         (self.original, self.older, self.options) = (original, older, options)
-        client = BlockingClient(cluster: cluster)
+        client = BlockingClient(cluster: second.cluster)
     }
 
-    /// Passes on its failure, its digest and its coverage.
-    func report(to other: World) {
-        other.mix("\(world.digest)".utf8)
-        other.overlaps.add(world.overlaps)
-        guard let failure = world.failure, other.failure == nil else { return }
-        other.trace = world.trace
-        other.fail(failure.rule, "in the cluster at \(options.store.url): \(failure.details)")
-    }
-
-    private func advanceOlder() {
-        older.run(until: world.now)
-        if let failure = older.world.failure { world.fail(failure.rule, failure.details) }
-        world.after(microseconds: Self.stepMs * 1000) { [unowned self] in advanceOlder() }
-    }
+    func report(to other: World) { second.report(to: other) }
 
     /// Starts the brokers, and runs `cluster restore` until it succeeds.
     /// - Parameter time: of the point to restore, unless that has expired. Nil for the newest.
     /// - Returns: a time that the restore point is not older than.
     func restore(hasFaults: Bool, at time: Int64? = nil) -> Int64 {
-        advanceOlder()
-        cluster.inspect(everyMs: 250)
-        for node in cluster.nodes {
-            node.mayFail = false
-            node.start()
-        }
-        cluster.require("a new cluster starts") { cluster.nodes.allSatisfy(\.isUp) ? nil : cluster.standing }
+        second.start()
         if hasFaults {
             plan.begin()
             world.after(microseconds: options.faultyMs * 500) { [unowned self] in plan.heal() }
@@ -125,29 +96,13 @@ final class RestoredCluster {
             () throws(Violation) in
             try checker.checkRecords()
             if let committer = source.committer, partitions.contains(where: { $0.log === committer.log }) {
-                try checker.check(position: position(in: committer.log.id), of: committer)
+                try checker.check(position: committer.position(in: cluster, client), of: committer)
             }
         }
         guard isRunning else { return nil }
         return partitions.map { RecordLedger($0.log, restoredAs: $0.restored, world: world) }.sorted {
             $0.id < $1.id
         }
-    }
-
-    private func position(in id: TopicPartition) -> Int64 {
-        var topic = OffsetFetchRequest.OffsetFetchRequestTopic()
-        (topic.name, topic.partitionIndexes) = (id.topic, [id.partition])
-        var request = OffsetFetchRequest()
-        (request.groupId, request.topics) = (PositionCommitter.group, [topic])
-        var position: Int64 = -1
-        cluster.require("a restored group has a coordinator") {
-            guard let response = client.call(request, version: 7), response.errorCode == 0,
-                let found = response.topics.first?.partitions.first, found.errorCode == 0
-            else { return cluster.standing }
-            position = found.committedOffset
-            return nil
-        }
-        return position
     }
 
     /// Runs the ledger's clients, under faults.

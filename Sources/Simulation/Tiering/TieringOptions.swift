@@ -2,7 +2,7 @@ import Vocabulary
 
 /// The phases that a run with an object store adds after its random faults.
 struct TieringOptions: Sendable {
-    enum Restore: String, CaseIterable, Sendable { case none, disaster, drill }
+    enum Restore: String, CaseIterable, Sendable { case none, disaster, drill, clone }
 
     var restore: Restore = .none
     var restoredBrokers: Int = 1
@@ -16,15 +16,22 @@ struct TieringOptions: Sendable {
     var restoresEarlierPoint: Bool = false
     /// The operator moves the original's objects to the restored cluster's URL.
     var movesOriginal: Bool = false
+    /// The drill stops instead of the original, and its lease expires.
+    var endsDrill: Bool = false
+    /// A segment is lost permanently before the topics are deleted.
+    var losesObject: Bool = false
+    /// The fetch size of a read with empty caches, whose downloads are counted. 0: there is none.
+    var coldFetchBytes: Int32 = 0
 
     static func drawn(from chance: inout SeededGenerator) -> TieringOptions {
         TieringOptions(
-            restore: chance.pick(.none, .disaster, .disaster, .drill),
+            restore: chance.pick(.none, .none, .disaster, .disaster, .disaster, .drill, .drill, .clone),
             restoredBrokers: chance.pick(1, 2, 3, 4),
             hasTrial: chance.once(in: 3),
             lastingFault: chance.pick(nil, nil, nil, .outage, .hang, .throttle, .stuckPartitions),
             refusesDeletes: chance.once(in: 4), restoresEarlierPoint: chance.once(in: 2),
-            movesOriginal: chance.once(in: 2))
+            movesOriginal: chance.once(in: 2), endsDrill: chance.once(in: 3), losesObject: chance.once(in: 2),
+            coldFetchBytes: chance.pick(0, 0, 0, 0, 1, 700))
     }
 }
 

@@ -10,6 +10,8 @@ struct FetchedRange {
     /// The consumer's position.
     private(set) var end: Int64
     private(set) var records: [(offset: Int64, record: KeyedRecord, isVisible: Bool)] = []
+    /// Of the whole batches.
+    private(set) var byteCount: Int = 0
 
     init(from offset: Int64) { (start, end) = (offset, offset) }
 
@@ -28,7 +30,7 @@ struct FetchedRange {
                     "the batch at \(header.baseOffset) is returned at position \(position)")
             }
             if batch.marker?.isCommit == false { filter.passAbortMarker(header) }
-            end = header.nextOffset
+            (end, byteCount) = (header.nextOffset, byteCount + header.sizeInBytes)
             if batch.records.isEmpty { continue }
             let isVisible = try !filter.skips(header)
             records += batch.records.filter { $0.offset >= position }.map {

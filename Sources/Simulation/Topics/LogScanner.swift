@@ -6,9 +6,12 @@ import Vocabulary
 struct LogScanner {
     private unowned let cluster: Cluster
     private let client: BlockingClient
+    private let fetchBytes: Int32
     private let scratch: CodecScratch = CodecScratch()
 
-    init(cluster: Cluster) { (self.cluster, client) = (cluster, BlockingClient(cluster: cluster)) }
+    init(cluster: Cluster, fetchBytes: Int32 = 1 << 20) {
+        (self.cluster, self.fetchBytes, client) = (cluster, fetchBytes, BlockingClient(cluster: cluster))
+    }
 
     /// Begins again at the log start whenever that passes the position.
     /// - Parameter end: an offset that the high watermark must reach.
@@ -47,7 +50,7 @@ struct LogScanner {
         guard let leader = cluster.leader(of: id) else { return nil }
         var request = FetchRequest()
         (request.isolationLevel, request.minBytes, request.maxWaitMs) = (readsCommitted ? 1 : 0, 1, 200)
-        request.add(id, from: offset, maxBytes: 1 << 20, leaderEpoch: leader.epoch)
+        request.add(id, from: offset, maxBytes: fetchBytes, leaderEpoch: leader.epoch)
         return client.call(request, version: 12, at: leader.node.host)?.responses.first?.partitions.first
     }
 

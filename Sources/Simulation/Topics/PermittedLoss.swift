@@ -6,20 +6,21 @@ struct PermittedLoss {
     /// The operator has given up the uploaded records before this offset.
     var givenUpEnd: Int64 = 0
     private var trims: [(offset: Int64, sentAtMs: Int64)] = []
-    /// The shortest that the topic has had. It is 0 where a size limit or a wrong clock can remove any record.
+    /// The shortest that the topic has had. It is 0 where a wrong clock can remove any record.
     private var retentionMs: Int64?
     private let hasClockSkew: Bool
+    /// It can remove any record. The audit checks how many bytes are left.
+    var hasSizeLimit: Bool
 
     init(_ spec: TopicSpec, hasClockSkew: Bool) {
-        self.hasClockSkew = hasClockSkew
+        (self.hasClockSkew, hasSizeLimit) = (hasClockSkew, spec.retentionBytes >= 0)
         if spec.retentionMs >= 0 { willRetain(forMs: spec.retentionMs) }
-        if spec.retentionBytes >= 0 { retentionMs = 0 }
     }
 
     var trimCount: Int { trims.count }
     /// No record before this offset needs to exist.
     var start: Int64 { max(requestedStart, givenUpEnd) }
-    var isPossible: Bool { retentionMs != nil || start > 0 }
+    var isPossible: Bool { hasSizeLimit || retentionMs != nil || start > 0 }
 
     mutating func willRetain(forMs ms: Int64) { retentionMs = min(retentionMs ?? ms, hasClockSkew ? 0 : ms) }
 
@@ -39,7 +40,7 @@ struct PermittedLoss {
     }
 
     func coversWithoutTrim(_ offset: Int64, ageMs: Int64?) -> Bool {
-        offset < givenUpEnd || retentionMs.map { ageMs ?? .max >= $0 } ?? false
+        hasSizeLimit || offset < givenUpEnd || retentionMs.map { ageMs ?? .max >= $0 } ?? false
     }
 
     /// When the first request was sent that deletes the record.

@@ -18,6 +18,23 @@ final class PositionCommitter: ClientDriver {
             || commits.contains { $0.offset == offset && $0.confirmedAtMs >= time }
     }
 
+    /// The group's position in this or another cluster.
+    func position(in cluster: Cluster, _ client: BlockingClient) -> Int64 {
+        var topic = OffsetFetchRequest.OffsetFetchRequestTopic()
+        (topic.name, topic.partitionIndexes) = (log.topicName, [log.partition])
+        var request = OffsetFetchRequest()
+        (request.groupId, request.topics) = (Self.group, [topic])
+        var position: Int64 = -1
+        cluster.require("a group has a coordinator") {
+            guard let response = client.call(request, version: 7), response.errorCode == 0,
+                let found = response.topics.first?.partitions.first, found.errorCode == 0
+            else { return cluster.standing }
+            position = found.committedOffset
+            return nil
+        }
+        return position
+    }
+
     func act(as client: KafkaClient) {
         guard log.exists, log.end != commits.last?.offset else { return }
         let request = OffsetCommitRequest(

@@ -37,13 +37,7 @@ struct RecordFactory {
         let key = Int(log.partition) << 32 | world.random(max(0, id / 4 - reach)...id / 4 + 5)
         let (value, schedule) = (isTombstone ? nil : makeValue(id), makeSchedule())
         let timestamp = world.wallClockMs - Int64(world.random(0...100))
-        builder.append(
-            timestamp: timestamp, key: ZnodeClient.bytes(of: Int64(key)), value: value,
-            headers: [(KeyedRecord.idHeader, ZnodeClient.bytes(of: Int64(id)))]
-                + (schedule.map { [(KeyedRecord.scheduleHeader, Array($0.utf8))] } ?? []))
-        return KeyedRecord(
-            id: id, key: key, valueChecksum: value?.withUnsafeBytes { crc32c($0) }, timestamp: timestamp,
-            schedule: schedule)
+        return builder.append(id: id, key: key, value: value, timestamp: timestamp, schedule: schedule)
     }
 
     private func makeValue(_ id: Int) -> [UInt8] {

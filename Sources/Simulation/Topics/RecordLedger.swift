@@ -171,6 +171,26 @@ final class RecordLedger {
             "the log starts at \(logStart), and \(kept) is not due for deletion")
     }
 
+    /// If only `retention.bytes` explains the start of the log, about that much must be left. A leader also counts
+    /// its uncommitted records, which can be truncated later.
+    func checkSize(of whole: FetchedRange) throws(Violation) {
+        var others = loss
+        others.hasSizeLimit = false
+        let last = (0..<whole.start).last { self[$0] != nil } ?? -1
+        guard !spec.isCompacted, whole.byteCount < spec.retentionBytes / 2, let ageMs = ageMs(at: last),
+            !others.covers(last, ageMs: ageMs)
+        else { return }
+        throw Violation(
+            "retention.bytes keeps that many bytes", "\(whole.byteCount) are left from offset \(whole.start)")
+    }
+
+    /// - Parameter known: `end` when the request was sent.
+    func check(end reported: Int64, known: Int64) throws(Violation) {
+        guard reported < known else { return }
+        throw Violation(
+            "acknowledged records stay readable", "the log ends at \(reported), but had offset \(known - 1)")
+    }
+
     func check(_ fetched: FetchedRange, readsCommitted: Bool) throws(Violation) {
         for (offset, record, isVisible) in fetched.records {
             if let transaction = try place(record, at: offset).transaction {

@@ -54,7 +54,7 @@ struct StrictBatch {
         func text(_ bytes: ArraySlice<UInt8>) -> String { String(decoding: bytes, as: UTF8.self) }
         let offset = header.offset(of: view)
         var record = KeyedRecord(
-            id: -1, key: number(view.key),
+            id: view.key == nil ? number(view.value?.prefix(8)) : -1, key: number(view.key),
             valueChecksum: view.value.map { payload[$0].withUnsafeBytes { crc32c($0) } },
             timestamp: header.timestamp(of: view))
         try forEachHeader(of: view, in: payload.span.bytes) { range, value in

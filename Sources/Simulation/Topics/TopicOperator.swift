@@ -110,6 +110,7 @@ final class TopicOperator: ClientDriver {
         for log in logs where log.topicName == spec.name && config.name == "retention.ms" {
             log.loss.willRetain(forMs: Int64(config.value)!)
         }
+        if config == ("preallocate", "true") { cluster.mayPreallocate = true }
         return config
     }
 

@@ -169,6 +169,7 @@ final class TopicWorkload {
         let fetched = scanner.scan(log, from: start, reaching: log.end, readsCommitted: readsCommitted)
         world.check("scan of \(log.id)") { () throws(Violation) in
             if fetched.start > start { try log.check(logStart: fetched.start) }
+            if start == 0 { try log.checkSize(of: fetched) }
             try log.check(fetched, readsCommitted: readsCommitted)
         }
     }

@@ -8,6 +8,8 @@ package final class Workload {
     package var history = ZnodeHistory()
     package var watched = WatchedChanges()
     package private(set) var counters = WorkloadCounters()
+    /// By path. After the audit, these are the final values.
+    var lastReads: [String: ZnodeResult] = [:]
     private var nextValue: Int64 = 1
     /// The highest zxid that any client was told: it is committed, so no later read behind a sync may come from before it.
     private(set) var zxidTold: Int64 = 0

@@ -23,7 +23,12 @@ extension ZnodeClient {
                 return .create(CreateRequest(path: path, data: values[0], acl: list))
             }
         case 3: write([.delete(node: node, version: -1)]) { _ in .delete(VersionedPath(path: path)) }
-        case 4..<7:
+        case 4:
+            let isOpen = world.workload.once(in: 2)
+            let list = [ZnodeACL(permissions: ZnodeACL.all, scheme: "auth", id: "")]
+                + (isOpen ? [ZnodeACL(permissions: ZnodeACL.write, scheme: "world", id: "anyone")] : [])
+            write([.setACL(node: node, isOpen: isOpen)]) { _ in .setACL(SetACLRequest(path: path, acl: list)) }
+        case 5..<7:
             write([.set(node: node, value: workload.takeValue(), version: -1)]) { values in
                 .setData(SetDataRequest(path: path, data: values[0]))
             }
@@ -31,13 +36,14 @@ extension ZnodeClient {
         }
     }
 
-    /// It must not be let in, however the node stands.
+    /// It may never read the node, and write it only while the ACL allows that.
     private func intrude(_ path: String, _ node: Int) {
-        let data = Self.bytes(of: workload.takeValue())
+        let value = workload.takeValue()
+        let data = Self.bytes(of: value)
         switch Int.random(in: 0..<3, using: &world.workload) {
-        case 0: write([.forbidden(node: node)]) { _ in .setData(SetDataRequest(path: path, data: data)) }
+        case 0: write([.setAsStranger(node: node, value: value)]) { _ in .setData(SetDataRequest(path: path, data: data)) }
         case 1:
-            write([.forbidden(node: node)]) { _ in
+            write([.setAsStranger(node: node, value: value)]) { _ in
                 .multi([.setData(SetDataRequest(path: path, data: data))])
             }
         default:

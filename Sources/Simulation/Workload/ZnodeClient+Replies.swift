@@ -58,7 +58,7 @@ extension ZnodeClient {
         }
         workload.history.finish(record, outcome, at: world.now)
         lastWriteAt = world.now
-        if case .answered(let results) = outcome, !results.contains(where: Self.isFailure) {
+        if case .answered(let results) = outcome, !results.contains(where: Self.isFailure), request.opCode != .setACL {
             workload.count(\.written)
             noteZxid(reply, zxid, request)
             noteChanges(record, reply, zxid, request)
@@ -184,6 +184,7 @@ extension ZnodeClient {
             world.fail("a watch event precedes the new data", "client \(number): \(wrong)")
         }
         if let record { workload.history.finish(record, .answered([result]), at: world.now) }
+        if opCode == .getData { workload.lastReads[path] = result }
         // getData of a node that is not there leaves none.
         if leavesWatch, seen != .absent || opCode == .exists { watches.leave(path, seen) }
     }

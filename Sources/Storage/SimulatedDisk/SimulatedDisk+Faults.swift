@@ -33,6 +33,8 @@ extension SimulatedDisk {
 
     /// After so many more operations of any kind none does anything: what a crash at each of them would leave. Until `crash`.
     package func stop(after operations: Int) { peek { $0.faults.operationsLeft = operations } }
+    /// Undoes `stop`.
+    package func resume() { peek { ($0.faults.operationsLeft, $0.faults.hasStopped) = (nil, false) } }
     /// It came to that.
     package var hasStopped: Bool { peek { $0.faults.hasStopped } }
 
@@ -72,6 +74,16 @@ extension SimulatedDisk {
     package var usedBytes: Int64 { peek { $0.used } }
     /// The part of `usedBytes` that lies after the ends of the files.
     package var reservedBytes: Int64 { peek { $0.files.values.reduce($0.used) { $0 - Int64($1.bytes.count) } } }
+
+    /// The bytes of the files that have both data and reserved blocks, and the bytes of those blocks.
+    package var growingFiles: (written: Int64, reserved: Int64) {
+        peek { state in
+            state.files.values.reduce(into: (written: Int64(0), reserved: Int64(0))) { sum, file in
+                let size = Int64(file.bytes.count)
+                if size > 0, file.reservedSize > size { sum = (sum.0 + size, sum.1 + file.reservedSize - size) }
+            }
+        }
+    }
 
     /// Flips bits on the medium.
     package func corrupt(_ path: String, at position: Int, mask: UInt8 = 0x01) {

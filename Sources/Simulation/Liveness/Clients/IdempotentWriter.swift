@@ -9,7 +9,7 @@ final class IdempotentWriter {
     private let transactionalID: String?
     private let router: StickyRouter
     private var sequences: [Int32: Int32] = [:]
-    private var pending: (key: Int, bytes: [UInt8])?
+    private var pending: (record: KeyedRecord, bytes: [UInt8])?
 
     init(_ topic: RetainedTopic, transactionalID: String?, router: StickyRouter) {
         (self.topic, self.transactionalID, self.router) = (topic, transactionalID, router)
@@ -56,18 +56,18 @@ final class IdempotentWriter {
             guard error == .none, let result = response.responses.first?.partitionResponses.first else {
                 return handle(error)
             }
-            topic.didAcknowledge(batch.key, partition: partition, offset: result.baseOffset)
+            topic.didAcknowledge(batch.record, partition: partition, offset: result.baseOffset)
             sequences[partition, default: 0] += 1
             pending = nil
             didAppend()
         }
     }
 
-    private func makeBatch(for partition: Int32) -> (key: Int, bytes: [UInt8]) {
+    private func makeBatch(for partition: Int32) -> (record: KeyedRecord, bytes: [UInt8]) {
         var builder = BatchBuilder()
         (builder.producerID, builder.producerEpoch) = identity!
         (builder.baseSequence, builder.isTransactional) = (sequences[partition] ?? 0, transactionalID != nil)
-        let key = topic.appendRecord(to: &builder)
-        return (key, builder.finish())
+        let record = topic.appendRecord(of: partition, to: &builder)
+        return (record, builder.finish())
     }
 }

@@ -1,0 +1,158 @@
+import Admin
+import HashTreeCollections
+import Messages
+import Metadata
+import Partitions
+import Vocabulary
+
+/// Runs `mirror` and `mirror promote` from the cluster to a second one, which has faults of its own.
+final class MirrorCommands {
+    private unowned let source: Cluster
+    private let second: SecondCluster
+    private let client: BlockingClient
+    private let scanner: LogScanner
+    /// The errors and warnings of the last command.
+    private var messages: [String] = []
+    /// The partitions whose copy was reported to lack tombstones.
+    private var warned: Set<TopicPartition> = []
+    /// What the commands have advised to add.
+    private var extraOptions: [String] = []
+
+    private var world: World { source.world }
+    private var target: Cluster { second.cluster }
+    private var logs: [RecordLedger] { source.topics?.logs ?? [] }
+    private var names: [String] { Set(logs.map(\.topicName)).sorted() }
+
+    init(from source: Cluster, _ simulation: SimulationOptions) {
+        var options = simulation.resized(toBrokers: source.world.workload.pick(1, 1, 3))
+        (options.store.isEnabled, options.clusterID) = (false, "simulated-mirror-00000")
+        (self.source, second) = (source, SecondCluster("the mirror's target", options, beside: source))
+        (client, scanner) = (BlockingClient(cluster: second.cluster), LogScanner(cluster: second.cluster))
+        target.noteLedgerTopics(logs.map(\.spec))
+        onTarget(second.start)
+    }
+
+    func mirror() {
+        onTarget {
+            second.plan.begin()
+            _ = copy(isOnce: world.workload.once(in: 3), until: world.anyCommandDeath())
+            second.plan.heal()
+        }
+    }
+
+    /// Tries to promote a topic while its producers run. That must fail unless they happen to be idle.
+    func promoteEarly() -> Bool {
+        guard
+            let name = names.filter({ config(MirrorConfig.source, of: $0) != nil }).randomElement(
+                using: &world.workload)
+        else { return false }
+        onTarget {
+            second.plan.begin()
+            _ = promote([name], until: world.now.adding(milliseconds: Int64(world.random(1500...5000))))
+        }
+        return true
+    }
+
+    /// Completes the move as the manual says. Call after the producers have stopped.
+    func finish() {
+        onTarget {
+            target.require("the brokers start") { target.nodes.allSatisfy(\.isUp) ? nil : target.standing }
+            // These lack what was produced since.
+            for name in names where config(MirrorConfig.promoted, of: name) != nil { deleteCopy(of: name) }
+            target.require("an idle cluster can be mirrored and promoted", withinMs: 90_000) {
+                if copy(isOnce: true, until: .distantFuture), promote(names, until: .distantFuture) {
+                    return nil
+                }
+                followRemedies()
+                return messages.joined(separator: "; ")
+            }
+            guard let committer = source.topics?.committer else { return }
+            let (wanted, found) = (
+                committer.position(in: source, BlockingClient(cluster: source)),
+                committer.position(in: target, client)
+            )
+            if found != wanted, target.world.failure == nil {
+                world.fail(
+                    "a promotion keeps group positions", "the target has \(found) instead of \(wanted)")
+            }
+        }
+    }
+
+    private func onTarget(_ body: () -> Void) {
+        target.run(until: world.now)
+        if target.world.failure == nil { body() }
+        source.run(until: target.world.now)
+        second.report(to: world)
+    }
+
+    private func config(_ name: String, of topic: String) -> String? {
+        target.newestImage?.config(.topic(topic))[name]
+    }
+
+    // MARK: - Commands
+
+    private func run(_ arguments: [String], until death: Instant) -> Bool {
+        let host = SimulatedMirrorHost(from: source, to: target, diesAt: death)
+        let isSuccess = host.run(arguments + extraOptions)
+        messages = host.messages
+        if wasReported("needs metadata.version", "--no-acls") { extraOptions.append("--no-acls") }
+        for log in logs where wasReported("\(log.id):", "may have removed tombstones") {
+            warned.insert(log.id)
+        }
+        return isSuccess
+    }
+
+    private func wasReported(_ parts: String...) -> Bool {
+        messages.contains { message in parts.allSatisfy { message.firstRange(of: $0) != nil } }
+    }
+
+    private func copy(isOnce: Bool, until death: Instant) -> Bool {
+        let options =
+            ["--interval=300ms", "--replication-factor=\(target.nodes.count)"] + (isOnce ? ["--once"] : [])
+        return run(["copy"] + names.map { "--topic=\($0)" } + options, until: death)
+    }
+
+    private func promote(_ topics: [String], until death: Instant) -> Bool {
+        let (start, quietMs) = (world.now, Int64(2000))
+        let isSuccess = run(["promote", "--quiet-for=\(quietMs)ms"] + topics, until: death)
+        second.plan.heal()
+        for log in logs
+        where isSuccess && topics.contains(log.topicName) && log.isCertain && log.certainSince <= start {
+            let momentMs = world.wallClockMs(at: start) + quietMs
+            if log.isAddedLater, log.entries.allSatisfy({ $0.confirmedAtMs >= momentMs }) { continue }
+            let copy = scanner.scan(
+                log, in: log.topicName, reaching: target.highestHighWatermark(of: log.id)?.value ?? 0)
+            guard target.world.failure == nil else { break }
+            source.run(until: target.world.now)
+            world.check("the promoted \(log.id)") { () throws(Violation) in
+                try PromotedCopy(copy, of: log, momentMs: momentMs).check(
+                    mayLackTombstones: warned.contains(log.id))
+            }
+        }
+        return isSuccess
+    }
+
+    /// Advice to delete a copy is followed only where the source can have re-created the topic, or moved its log start
+    /// back. Any other is a false alarm.
+    private func followRemedies() {
+        for log in logs {
+            if log.spec.isRecreated && wasReported(log.topicName, "delete")
+                || log.loss.isPossible && wasReported("\(log.id):", "deleted only on the target")
+            {
+                deleteCopy(of: log.topicName)
+            }
+        }
+        for group in source.shares?.groups ?? [] where wasReported("group \(group):", "later on the target") {
+            extraOptions.append("--exclude-group=\(group)")
+        }
+    }
+
+    private func deleteCopy(of name: String) {
+        target.require("a mirrored topic can be deleted") {
+            _ = client.call(AdminRequests.deleteTopics([name], timeoutMs: 1000), version: 5)
+            return target.nodes.allSatisfy { $0.isUp && $0.topology?.image.topicIDs[name] == nil }
+                ? nil : target.standing
+        }
+        warned = warned.filter { $0.topic != name }
+    }
+}

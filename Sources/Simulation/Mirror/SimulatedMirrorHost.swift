@@ -1,0 +1,44 @@
+import Admin
+import MirrorCopy
+import MirrorTool
+import Vocabulary
+
+/// The process of one mirror command.
+final class SimulatedMirrorHost: MirrorHost {
+    private(set) var messages: [String] = []
+    private let source: SimulatedTransport
+    private let target: SimulatedTransport
+    private let world: World
+
+    init(from source: Cluster, to target: Cluster, diesAt: Instant) {
+        self.source = SimulatedTransport(
+            to: source, clientCount: 2, acceptsStaleMetadata: false, diesAt: diesAt)
+        self.target = SimulatedTransport(
+            to: target, clientCount: 2, acceptsStaleMetadata: false, diesAt: diesAt)
+        world = source.world
+        self.target.other = self.source
+    }
+
+    /// - Returns: whether the exit code is 0.
+    func run(_ arguments: [String]) -> Bool {
+        defer { for transport in [source, target] { transport.close() } }
+        world.note(.world, "mirror", text: arguments.joined(separator: " "))
+        let connection = [
+            "--from=source:9092", "--bootstrap=target:9092",
+            "--request-timeout=\(SimulatedTransport.requestTimeoutMs)",
+        ]
+        return MirrorCommand.run(arguments + connection, on: self)
+    }
+
+    var wallTime: Timestamp { Timestamp(milliseconds: world.wallClockMs) }
+
+    func transport(to side: MirrorCopier.Side) -> (any AdminTransport)? { side == .source ? source : target }
+    func refusal(by side: MirrorCopier.Side) -> String? { nil }
+    func randomNumber() -> UInt64 { world.workload.next() }
+    func write(output line: String) { world.note(.world, "mirror:", text: line) }
+
+    func write(error line: String) {
+        messages.append(line)
+        write(output: line)
+    }
+}
