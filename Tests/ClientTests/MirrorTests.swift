@@ -78,7 +78,7 @@ struct MirrorTests {
         #expect(copy.runs.map(\.end) == [8] && copy.takeWarnings().count == warnings)
     }
 
-    @Test(arguments: [(Int64(2000), false, 0), (9000, false, 1), (2000, true, 1)])
+    @Test(arguments: [(Int64(5500), false, 0), (9000, false, 1), (5500, true, 1)])
     func `a copy that ends with a marker's gap is as old as its last record, or of unknown age`(
         clock: Int64, isRecordHidden: Bool, warnings: Int
     ) {

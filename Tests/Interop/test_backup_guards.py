@@ -54,6 +54,12 @@ def second_segment(cluster):
     return sorted(cluster.servers[0].partition_directory("t").glob("*.log"))[1]
 
 
+def stop_uploads(cluster):
+    wait_restore_point(cluster)
+    cluster.tool("topic", "alter", "t", "--config", "remote.log.copy.disable=true")
+    wait_restore_point(cluster)
+
+
 def recover(server):
     return needletail("cluster", "recover", str(server.write_properties()), "--yes")
 
@@ -77,22 +83,33 @@ def test_a_sole_replica_is_repaired_from_the_bucket_before_tiering_ends(start, d
 
 def test_tiering_stays_on_while_a_removed_segment_is_still_readable(start, tmp_path):
     cluster = fill(start(), BACKED_UP, LARGE)
+    cluster.tool("topic", "alter", "t", "--config", "remote.storage.download=true")
+    wait_restore_point(cluster)
     path = second_segment(cluster)
     moved = path.rename(tmp_path / "moved")
+    eventually(lambda: "a segment file is missing" in cluster.tool("cluster", "status", code=None), 30)
     with ThreadPoolExecutor() as pool:
         command = pool.submit(cluster.tool, "topic", "disable-tiering", "t")
-        eventually(lambda: "a segment file is missing" in cluster.tool("cluster", "status", code=None), 30)
         assert not wait([command], timeout=3).done
         moved.rename(path)
         assert "tiering is off" in command.result()
 
 
-def test_a_gap_that_the_bucket_cannot_fill_keeps_the_later_segments(start):
+@pytest.mark.parametrize("cause", ["no upload", "open transaction"])
+def test_a_gap_that_the_bucket_cannot_fill_keeps_the_later_segments(start, cause):
     cluster = fill(start(), BACKED_UP, LARGE[:12])
-    cluster.tool("topic", "alter", "t", "--config", "remote.log.copy.disable=true")
-    wait_restore_point(cluster)
+    producer = transactional_producer(cluster, "writer")
+    producer.begin_transaction()
+    if cause == "open transaction":
+        producer.produce("t", b"open")
+        assert producer.flush(30) == 0
+    else:
+        stop_uploads(cluster)
     for value in LARGE[12:22]:
         cluster.write("t", {0: [value]})
+    stop_uploads(cluster)
+    producer.commit_transaction(30)
+    eventually(lambda: cluster.values("t")[0][-1] == LARGE[21], 30, what="the marker")
     cluster.stop()
     second_segment(cluster).unlink()
     assert cluster.start().values("t") == {0: LARGE[:10] + LARGE[20:22]}
@@ -169,7 +186,8 @@ def test_a_recovery_needs_the_bucket_and_takes_the_newer_retention(start, bucket
     cluster.tool("topic", "alter", "t", "--config", "retention.ms=-1")
     for topic in "t", "local":
         cluster.write(topic, {0: [b"value"]})
-    cluster.tool("topic", "alter", "local", "--config", "cleanup.policy=compact")
+    settings = "cleanup.policy=compact", "min.compaction.lag.ms=987654321"
+    cluster.tool("topic", "alter", "local", *(f"--config={setting}" for setting in settings))
     wait_restore_point(cluster)
     cluster.crash()
     bucket.rename(tmp_path / "unmounted")
@@ -178,7 +196,7 @@ def test_a_recovery_needs_the_bucket_and_takes_the_newer_retention(start, bucket
     (tmp_path / "unmounted").rename(bucket)
     assert "past the end of local" in recover(survivor).stdout
     survivor.start(40)
-    assert "cleanup.policy=compact" in cluster.tool("topic", "describe", "local")
+    assert all(setting in cluster.tool("topic", "describe", "local") for setting in settings)
     wait_restore_point(cluster)
     assert cluster.values("t") == {0: [b"value"]}
 

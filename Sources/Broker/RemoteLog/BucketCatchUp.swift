@@ -62,9 +62,15 @@ package struct BucketCatchUp {
                 isTiered($0) && stored.remote[$0]?.manifest?.openTransactions ?? 0 > 0
             }.compactMap { image.topic($0.topic)?.name }
         ).sorted()
+        // A compacted log is never read from the bucket, but the survivor may have evicted its start.
+        func becameCompacted(_ key: TopicIDPartition) -> Bool {
+            stored.remote[key]?.manifest?.isBackup == true && image.remote[key]?.manifest?.isBackup == false
+        }
         unknownTopics = Set(
-            stored.remote.uploadedPartitions.filter { !isTiered($0) }.compactMap { stored.topic($0.topic) }
-                .filter { !$0.isInternal }.map(\.name)
+            stored.remote.uploadedPartitions.filter { !isTiered($0) || becameCompacted($0) }.compactMap {
+                stored.topic($0.topic)
+            }
+            .filter { !$0.isInternal }.map(\.name)
         ).sorted()
     }
 
@@ -74,7 +80,9 @@ package struct BucketCatchUp {
         return ([.brokerDefault] + topics).flatMap { resource -> [MetadataRecord] in
             let (before, after) = (old.config(resource), new.config(resource))
             return Set(before.keys).union(after.keys).sorted().filter {
-                $0.split(separator: ".").contains { $0 == "retention" || $0 == "cleanup" }
+                $0.split(separator: ".").contains {
+                    $0 == "retention" || $0 == "cleanup" || $0 == "compaction"
+                }
                     && before[$0] != after[$0]
             }.map { name in
                 after[name].map { .configSet(resource, name: name, value: $0) }

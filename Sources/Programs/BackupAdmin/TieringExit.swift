@@ -40,9 +40,9 @@ package struct TieringExit {
             let progress = try poll()
             cleanPolls = progress == Progress() ? cleanPolls + 1 : 0
             if !progress.awaitedBrokers.isEmpty, try !isTiered { return }
+            if cleanPolls == 1 { try verifySoleReplicas() }
             if cleanPolls < 2 { try wait(progress) }
         }
-        try verifySoleReplicas()
         try connection.alter(
             AdminRequests.alterTopicConfigs(
                 topic, set: [(TieringConfig.enable, "false"), (TieringConfig.deleteOnDisable, "true")],

@@ -93,7 +93,7 @@ final class LogDownloader {
         if let offsets = job.download?.progress.undecidedTransactions, !offsets.isEmpty {
             loop.log(
                 .warning,
-                "Downloaded transactions may have lost their markers, and a later commit would include them. If so, stop their producers and run 'needletail transaction abort --start-offset'.",
+                "Downloaded transactions may have lost their markers, and a later commit would include them. If so, stop their producers, run 'needletail transaction abort --start-offset', and produce again those that had committed.",
                 job.partition.id.logFields + [("offsets", "\(offsets)")])
         }
         job.partition.tier.endRestore(in: job.epoch)

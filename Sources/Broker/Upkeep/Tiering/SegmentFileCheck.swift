@@ -7,34 +7,37 @@ import Vocabulary
 
 /// Checks that a sole replica has all its segment files, before `topic disable-tiering` gives up the other copy.
 final class SegmentFileCheck {
-    private enum State { case running, complete, incomplete }
-
     private let loop: ControlEnvironment
-    private var states: [TopicIDPartition: State] = [:]
+    private var lacksFile: [TopicIDPartition: Bool] = [:]
+    private var running: Set<TopicIDPartition> = []
     private(set) var problem: String?
 
     init(loop: ControlEnvironment) { self.loop = loop }
 
     func hasPassed(_ partition: Partition) -> Bool {
-        loop.image.partitions[partition.key]?.replicas.count != 1 || partition.tier.log?.manifest == nil
-            || states[partition.key] == .complete
+        !applies(to: partition) || lacksFile[partition.key] == false
+    }
+
+    private func applies(to partition: Partition) -> Bool {
+        loop.image.partitions[partition.key]?.replicas.count == 1 && partition.tier.log?.manifest != nil
     }
 
     /// - Parameter partitions: all whose topic has `remote.storage.download`.
     @_optimize(none)
     func check(_ partitions: [Partition]) {
         let keys = Set(partitions.map(\.key))
-        (states, problem) = (states.filter { keys.contains($0.key) }, nil)
-        for partition in partitions where !hasPassed(partition) && states[partition.key] != .running {
-            if states[partition.key] == .incomplete {
+        (lacksFile, problem) = (lacksFile.filter { keys.contains($0.key) }, nil)
+        for partition in partitions where applies(to: partition) {
+            if lacksFile[partition.key] == true {
                 problem =
                     "\(partition.id): a segment file is missing; see 'Recover a sole replica' in the manual"
             }
-            states[partition.key] = .running
-            loop.remote.run(in: .maintenance(partition.disk), { _ in try? partition.tier.lacksSegmentFile() })
-            {
-                [unowned self] (result: Result<Bool?, RemoteError>) in
-                states[partition.key] = (try? result.get()).map { $0 ? .incomplete : .complete }
+            guard running.insert(partition.key).inserted else { continue }
+            loop.remote.run(in: .maintenance(partition.disk)) { _ in
+                try? partition.tier.lacksSegmentFile()
+            } completion: { [unowned self] (result: Result<Bool?, RemoteError>) in
+                running.remove(partition.key)
+                lacksFile[partition.key] = try? result.get()
             }
         }
     }
