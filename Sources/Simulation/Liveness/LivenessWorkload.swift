@@ -54,7 +54,8 @@ final class LivenessWorkload {
         }
         let keys = CoordinatorKeys(partition: partition, count: records.partitions.count)
         for kind in ClientKind.allCases where options.checkedKinds.contains(kind) {
-            let key = keys.key(prefix: kind.rawValue)
+            // The share workload has its own groups named `queue-N`.
+            let key = keys.key(prefix: kind == .queue && cluster.shares != nil ? "sticky" : kind.rawValue)
             switch kind {
             case .group:
                 add(StickyConsumer(records, partition: partition, group: key, meter: meter(kind, key)))
