@@ -81,8 +81,11 @@ def test_a_topic_is_not_restored_only_to_be_emptied_by_its_retention(start):
     wait_restore_point(cluster)
     cluster.tool("topic", "delete", "t")
     cluster.tool("config", "set", "--cluster", "log.retention.ms=1")
-    assert "deleted again at once" in cluster.tool("topic", "restore", "t", code=1) and "t" not in cluster.topics()
-    cluster.tool("topic", "restore", "t", "--config", "retention.ms=-1")
+    assert "deleted again at once" in cluster.tool("topic", "restore", "t", "--config", "retention.ms=1", code=1)
+    assert "t" not in cluster.topics()
+    # It keeps the default that it had at the point.
+    cluster.tool("topic", "restore", "t")
+    assert "retention.ms=604800000" in cluster.tool("topic", "describe", "t")
     assert cluster.values("t") == {0: [b"value"]}
 
 
@@ -232,6 +235,7 @@ def test_a_long_first_upload_holds_up_no_other_topic(start, config):
     cluster = start(1, {"remote.log.manager.copy.max.bytes.per.second": 500_000})
     cluster.create("orders", [[1]], TIERED)
     cluster.create("archive", [[1]], {"cleanup.policy": config.get("cleanup.policy", "delete")})
+    eventually(lambda: points(cluster), 30, what="the first restore point")
     producer = Producer(cluster.client_config({"batch.num.messages": 2}))
     for value in numbered(50, size=100_000):
         producer.produce("archive", value, value[:4])

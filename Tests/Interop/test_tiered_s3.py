@@ -179,7 +179,8 @@ def test_a_sequential_reader_gets_several_blocks_with_each_request(new_cluster, 
     cluster.tool("topic", "alter", "t", "--config=remote.storage.enable=true", "--config=local.retention.ms=1")
     wait_evicted(cluster, "t")
     assert cluster.values("t") == {0: values}
-    assert 0 < sum(method == "GET" and target.endswith(".log") for method, target in proxy.requests) < len(values) / 2
+    # Each value is one block. The first ones are read singly, while the read-ahead grows.
+    assert 0 < sum(method == "GET" and target.endswith(".log") for method, target in proxy.requests) < 72
     assert metric(cluster.servers[0], "broker_remote_downloaded_bytes_total") < 1.1 * sum(map(len, values))
 
 
