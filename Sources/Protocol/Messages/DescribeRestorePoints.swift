@@ -182,8 +182,8 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
         package var startOffset: Int64 = 0
         package var endOffset: Int64 = 0
         package var remoteBytes: Int64 = 0
-        package var firstSegmentTimestamp: Int64 = 0
-        package var newestTimestamp: Int64 = 0
+        package var firstSegmentTimestamp: Int64 = 9223372036854775807
+        package var newestTimestamp: Int64 = 9223372036854775807
 
         package init() {}
 
@@ -192,14 +192,30 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             self.startOffset = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.startOffset")
             self.endOffset = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.endOffset")
             self.remoteBytes = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.remoteBytes")
-            self.firstSegmentTimestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.firstSegmentTimestamp")
-            self.newestTimestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.newestTimestamp")
-            try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions")
+            var tagsLeft: UInt32 = try readUVarint(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions")
+            while let tag = try nextTag(frame, &at, &tagsLeft, "DescribeRestorePointsResponse.points.topics.partitions") {
+                switch tag.number {
+                case 0:
+                    self.firstSegmentTimestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.firstSegmentTimestamp")
+                case 1:
+                    self.newestTimestamp = try readInt64(frame, &at, "DescribeRestorePointsResponse.points.topics.partitions.newestTimestamp")
+                default:
+                    at = tag.end
+                }
+                try checkEnd(of: tag, at, "DescribeRestorePointsResponse.points.topics.partitions")
+            }
         }
 
         @_optimize(none)
         package func size(version: Int16) -> Int {
-            return 41
+            var size: Int = 25
+            if self.firstSegmentTimestamp != 9223372036854775807 {
+                size += taggedFieldSize(0, byteCount: 8)
+            }
+            if self.newestTimestamp != 9223372036854775807 {
+                size += taggedFieldSize(1, byteCount: 8)
+            }
+            return size
         }
 
         @_optimize(none)
@@ -207,9 +223,18 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             writeInt64(self.startOffset, out, &at)
             writeInt64(self.endOffset, out, &at)
             writeInt64(self.remoteBytes, out, &at)
-            writeInt64(self.firstSegmentTimestamp, out, &at)
-            writeInt64(self.newestTimestamp, out, &at)
-            writeUVarint(0, out, &at)
+            var tags: UInt32 = 0
+            if self.firstSegmentTimestamp != 9223372036854775807 { tags += 1 }
+            if self.newestTimestamp != 9223372036854775807 { tags += 1 }
+            writeUVarint(tags, out, &at)
+            if self.firstSegmentTimestamp != 9223372036854775807 {
+                writeTag(0, byteCount: 8, out, &at)
+                writeInt64(self.firstSegmentTimestamp, out, &at)
+            }
+            if self.newestTimestamp != 9223372036854775807 {
+                writeTag(1, byteCount: 8, out, &at)
+                writeInt64(self.newestTimestamp, out, &at)
+            }
         }
     }
 
@@ -228,7 +253,7 @@ package struct DescribeRestorePointsResponse: ResponseMessage {
             self.topicId = try readUUID(frame, &at, "DescribeRestorePointsResponse.points.topics.topicId")
             self.replicationFactor = try readInt16(frame, &at, "DescribeRestorePointsResponse.points.topics.replicationFactor")
             self.configs = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 3, "DescribeRestorePointsResponse.points.topics.configs")
-            self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 41, "DescribeRestorePointsResponse.points.topics.partitions")
+            self.partitions = try readArray(frame, &at, version: version, flexible: true, elementSizeMin: 25, "DescribeRestorePointsResponse.points.topics.partitions")
             try skipTags(frame, &at, "DescribeRestorePointsResponse.points.topics")
         }
 

@@ -31,9 +31,17 @@ package struct RestoreClusterRequest: RequestMessage {
         self.resetsBucket = try readBool(frame, &at, "RestoreClusterRequest.resetsBucket")
         if version >= 1 {
             self.timestamp = try readInt64(frame, &at, "RestoreClusterRequest.timestamp")
-            self.keepsExpired = try readBool(frame, &at, "RestoreClusterRequest.keepsExpired")
         }
-        try skipTags(frame, &at, "RestoreClusterRequest")
+        var tagsLeft: UInt32 = try readUVarint(frame, &at, "RestoreClusterRequest")
+        while let tag = try nextTag(frame, &at, &tagsLeft, "RestoreClusterRequest") {
+            switch tag.number {
+            case 0 where version >= 1:
+                self.keepsExpired = try readBool(frame, &at, "RestoreClusterRequest.keepsExpired")
+            default:
+                at = tag.end
+            }
+            try checkEnd(of: tag, at, "RestoreClusterRequest")
+        }
     }
 
     @_optimize(none)
@@ -43,7 +51,10 @@ package struct RestoreClusterRequest: RequestMessage {
         var size: Int = 21
         size += stringSize(self.url, flexible: true)
         if version >= 1 {
-            size += 9
+            size += 8
+        }
+        if version >= 1 && self.keepsExpired {
+            size += taggedFieldSize(0, byteCount: 1)
         }
         return size
     }
@@ -58,9 +69,14 @@ package struct RestoreClusterRequest: RequestMessage {
         writeBool(self.resetsBucket, out, &at)
         if version >= 1 {
             writeInt64(self.timestamp, out, &at)
+        }
+        var tags: UInt32 = 0
+        if version >= 1 && self.keepsExpired { tags += 1 }
+        writeUVarint(tags, out, &at)
+        if version >= 1 && self.keepsExpired {
+            writeTag(0, byteCount: 1, out, &at)
             writeBool(self.keepsExpired, out, &at)
         }
-        writeUVarint(0, out, &at)
     }
 }
 
